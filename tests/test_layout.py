@@ -141,7 +141,7 @@ MAY_USE: dict[str, frozenset[str]] = {
     "secrets": frozenset({"world"}),
     "socket": frozenset({"gossip", "cli", "doctor", "server", "store"}),  # the store: PostgreSQL alone
     "sqlite3": frozenset({"store"}),
-    "subprocess": frozenset({"cli", "demo"}),
+    "subprocess": frozenset({"cli", "connectors", "demo"}),  # connectors: spreadsheets are unpacked apart
     "time": frozenset({"world", "cli", "client", "demo"}),
     "urllib": frozenset({"config", "client", "doctor", "exports", "feeds", "gossip", "server", "cli", "demo", "store"}),
 }

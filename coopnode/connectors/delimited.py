@@ -19,9 +19,10 @@ from pathlib import Path
 
 from coopnode.connectors.article import BadRow
 from coopnode.connectors.encodings import encoding_of
-from coopnode.connectors.tables import HEADER_WITHIN, Cells, Header, Knows, Table, UnreadableFile, find_header, other
+from coopnode.connectors.tables import HEADER_WITHIN, Cells, Knows, Table, UnreadableFile, find_header, other
 
 DELIMITERS = ",;\t|"
+_CONTROLS = bytes(byte for byte in range(32) if byte not in b"\t\r\n\f")
 _BLOCK_BYTES = 1 << 20
 _SAMPLE_CHARS = 65_536
 _EXPORT = "open it in the program it comes from and export or save it as CSV"
@@ -54,7 +55,7 @@ class Delimited(Table):
 def open_delimited(path: Path, head: bytes, knows: Knows) -> Delimited:
     """Find out encoding, delimiter and header of the CSV file at *path*. Raises UnreadableFile."""
     encoding = encoding_of(path, head)
-    controls = sum(byte < 32 and byte not in b"\t\r\n\f" for byte in head)
+    controls = len(head) - len(head.translate(None, _CONTROLS))
     if not encoding.startswith("utf-16") and controls > max(8, len(head) // 20):
         raise UnreadableFile(f"{path.name} is not a text file: {_EXPORT}.")
     with path.open(encoding=encoding, errors="replace", newline="") as file:
@@ -62,17 +63,20 @@ def open_delimited(path: Path, head: bytes, knows: Knows) -> Delimited:
     first = next((line for line in sample.splitlines() if line.strip()), "").casefold()
     named = first.startswith("sep=") and len(first) == 5
     delimiters = first[4] if named else sorted(DELIMITERS, key=partial(_evenness, sample), reverse=True)
-    found: dict[str, Header] = {}
+    evenest: Delimited | None = None
     for delimiter in delimiters:
         rows = _first_rows(sample, delimiter)
         header = find_header([row for row in rows if not (named and delimiter.join(row[1]).casefold() == first)], knows)
         if header is not None:
-            found[delimiter] = header
-    if delimiters[0] not in found:
+            table = Delimited(path, header, encoding, delimiter)
+            if knows(table.names):  # a header that can be read says more than how even the rows are
+                return table
+            evenest = evenest or table
+        if evenest is None:
+            break
+    if evenest is None:
         raise UnreadableFile(f"{path.name} is empty: export it again, with a header row and your articles.")
-    # A header that can be read says more than how even the rows are.
-    delimiter = next((one for one, header in found.items() if knows(frozenset(header.columns))), next(iter(found)))
-    return Delimited(path, found[delimiter], encoding, delimiter)
+    return evenest
 
 
 def count_lines(path: Path) -> int:
@@ -96,6 +100,8 @@ def _first_rows(sample: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
 
 def _evenness(sample: str, delimiter: str) -> tuple[int, int]:
     """Say how many of the first rows *delimiter* parts into the same number of cells, and into how many."""
+    if delimiter not in sample:
+        return 0, 0
     widths = Counter(len(cells) for _, cells in _first_rows(sample, delimiter) if any(cells))
     widths.pop(1, None)
     width, rows = max(widths.items(), key=lambda one: (one[1], one[0]), default=(0, 0))

@@ -50,7 +50,7 @@ def _utf8_or_older(path: Path) -> str:
                 continue
             text = decoder.decode(block)
             broken += text.count("\ufffd")
-            good += sum(char > "\x7f" for char in text) - text.count("\ufffd")
+            good += len(text) - len(text.encode("ascii", "ignore")) - text.count("\ufffd")
             if broken and len(sample) < _SAMPLE_BYTES:
                 sample += b" ".join(_WORD.findall(block))
     return "utf-8" if good >= broken else _older(sample[:_SAMPLE_BYTES])

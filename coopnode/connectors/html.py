@@ -24,6 +24,8 @@ _TITLE_TAG = re.compile(
     r"</?(b|i|u|em|strong|span|font|small|sup|sub|a|br|p|div|h[1-6])(?:\s[^<>]*)?/?>", re.IGNORECASE
 )
 _ENTITY = re.compile(r"&(?:#\d{1,7}|#x[0-9a-f]{1,6}|[a-z]{2,12}\d{0,2});", re.IGNORECASE)
+_NO_CHARACTER = re.compile(r"&#[0-9]{20,};?")
+"""The standard parser fails on a number with thousands of digits."""
 _TAG_OR_ENTITY = re.compile(r"<[A-Za-z/!?]|&")
 
 
@@ -62,7 +64,7 @@ def _strip_tags(source: str) -> str:
     reader = _Reader()
     # The standard parser takes quadratic time over tags and comments that never end, and stops at some
     # marked sections: comments go first, and a "<" that opens no whole tag becomes text.
-    source = _without_comments(source).replace("<![", "&lt;![")
+    source = _NO_CHARACTER.sub(" ", _without_comments(source)).replace("<![", "&lt;![")
     reader.feed(_OPENS_NOTHING.sub("&lt;", source))
     reader.close()
     return "".join(reader.parts)

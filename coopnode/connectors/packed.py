@@ -26,6 +26,8 @@ ZIP = (b"PK\x03\x04", b"PK\x05\x06")
 MAX_UNPACKED_BYTES = 512 * 1024 * 1024
 MAX_FILES = 10
 _BLOCK_BYTES = 1 << 20
+_BY_BLOCKS = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
+"""Of bzip2 and LZMA zipfile unpacks all that it has read at once, and a kilobyte can be a gigabyte."""
 _LONGEST_NAME = 60
 """In characters; disks take 255 bytes."""
 _DOCUMENTS = {
@@ -50,7 +52,7 @@ class Bundle:
 
 
 class Unpacked(PosixPath):
-    """The path of a file that was unpacked; when nobody has it any more, the file goes."""
+    """The path of something that was unpacked; when nobody has it any more, that goes."""
 
 
 def is_spreadsheet(path: Path) -> bool:
@@ -58,7 +60,7 @@ def is_spreadsheet(path: Path) -> bool:
     try:
         with zipfile.ZipFile(path) as archive:
             names = archive.namelist()
-    except (zipfile.BadZipFile, NotImplementedError, OSError):
+    except (zipfile.BadZipFile, NotImplementedError, OSError, UnicodeDecodeError):
         return True  # damaged: whoever reads spreadsheets says so
     for begin, what in _DOCUMENTS.items():
         if any(name.startswith(begin) for name in names):
@@ -95,6 +97,10 @@ def _from_zip(path: Path, folder: Path) -> Iterator[Path]:
             raise UnreadableFile(f"{path.name} has {len(parts)} files in it: unpack it, and import the one you need.")
         left = MAX_UNPACKED_BYTES
         for part in parts:
+            if part.compress_type not in _BY_BLOCKS:
+                raise UnreadableFile(f"{path.name} is packed in an unusual way: unpack it, and import the table.")
+            if not 0 <= part.header_offset < path.stat().st_size:
+                raise zipfile.BadZipFile(part.filename)
             into = _free(folder, Path(part.filename).name[-_LONGEST_NAME:])
             with archive.open(part) as packed:
                 left -= _write(packed, into, left)
@@ -130,10 +136,10 @@ def _write(packed: IO[bytes] | gzip.GzipFile, into: Path, most: int) -> int:
 def _refusing(path: Path) -> Iterator[None]:
     try:
         yield
+    except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, gzip.BadGzipFile, UnicodeError) as error:
+        raise UnreadableFile(f"{path.name} is damaged: get it again.") from error
     except RuntimeError as error:  # what zipfile says where it needs a password
         raise UnreadableFile(f"{path.name} is protected by a password: save it without one.") from error
-    except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, gzip.BadGzipFile) as error:
-        raise UnreadableFile(f"{path.name} is damaged: get it again.") from error
 
 
 def _forget(name: str) -> None:

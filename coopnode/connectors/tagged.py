@@ -21,6 +21,8 @@ from coopnode.connectors.tables import HEADER_WITHIN, Cells, Knows, Table, Unrea
 MAX_BYTES = 64 * 1024 * 1024
 MAX_EMPTY = 1_000
 """Cells that one may leave out before it."""
+MAX_COLUMNS = 16_384
+"""As in Excel. Without a bound each twenty bytes of a row could stand for a thousand cells."""
 _BEGINS = re.compile(rb"<(?:html|table)\b|urn:schemas-microsoft-com:office:spreadsheet", re.IGNORECASE)
 _BEGINS_WITHIN = 2_048
 _ROW = re.compile(r"<(?:tr|(?:ss:)?Row)\b[^<>]*>", re.IGNORECASE)
@@ -67,6 +69,8 @@ def _cells(row: str) -> list[str]:
     cells: list[str] = []
     _before, *parts = _CELL.split(row)
     for marks, rest in zip(parts[::2], parts[1::2], strict=True):
+        if len(cells) > MAX_COLUMNS:
+            break
         place = _PLACE.search(marks)
         if place is not None:
             cells += [""] * min(int(place[1]) - 1 - len(cells), MAX_EMPTY)

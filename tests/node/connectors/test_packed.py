@@ -66,12 +66,11 @@ def test_names_that_no_disk_takes_do_no_harm(folder: Path) -> None:
     assert isinstance(bread, Article)
 
 
-def test_an_archive_of_a_later_kind_is_called_damaged(folder: Path) -> None:
+def test_a_spreadsheet_in_an_archive_of_a_later_kind_is_read(folder: Path) -> None:
     content = bytearray((EXAMPLES / "spreadsheet.xlsx").read_bytes())
     content[content.index(b"PK\x01\x02") + 6] = 200  # the version that is needed to unpack it
     (folder / "stock.xlsx").write_bytes(content)
-    with pytest.raises(UnreadableFile):
-        read_articles(folder / "stock.xlsx")
+    assert len(list(read_articles(folder / "stock.xlsx"))) == 3
 
 
 def test_a_table_in_gzip_is_read(folder: Path) -> None:
@@ -110,3 +109,18 @@ def test_a_bomb_is_not_unpacked(folder: Path, monkeypatch: pytest.MonkeyPatch) -
         read_articles(path)
     gc.collect()
     assert list((folder / "temporary").iterdir()) == []
+
+
+@pytest.mark.parametrize("method", [zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA])
+def test_what_cannot_be_unpacked_block_by_block_is_refused(folder: Path, method: int) -> None:
+    with zipfile.ZipFile(folder / "export.zip", "w", method) as archive:
+        archive.writestr("stock.csv", TABLE)
+    with pytest.raises(UnreadableFile, match="packed in an unusual way"):
+        read_articles(folder / "export.zip")
+
+
+def test_an_archive_with_a_hole_is_damaged(folder: Path) -> None:
+    path = zipped(folder, stock_csv=TABLE)
+    path.write_bytes(path.read_bytes()[:40] + path.read_bytes()[50:])
+    with pytest.raises(UnreadableFile, match="is damaged"):
+        read_articles(path)

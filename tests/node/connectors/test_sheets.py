@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import gc
+import tempfile
 import zipfile
 from datetime import date
 from pathlib import Path
 
 import pytest
 
-from coopnode.connectors import Article, StockSaid, UnreadableFile, read_articles, sheets
+from coopnode.connectors import Article, StockSaid, UnreadableFile, read_articles, sheets, workbook
 from tests.node.connectors.files import EXAMPLES, example
 
 
@@ -44,37 +46,61 @@ def test_a_spreadsheet(name: str) -> None:
     ],
 )
 def test_values_are_written_as_a_person_would(value: float | date, written: str) -> None:
-    assert sheets._text(value) == written
+    assert workbook.text(value) == written
 
 
-def test_what_would_fill_the_memory_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sheets, "MAX_UNPACKED_BYTES", 100_000)
-    assert len(example("spreadsheet.xlsx")) == 3
-    bomb = tmp_path / "bomb.xlsx"
-    with zipfile.ZipFile(bomb, "w", zipfile.ZIP_DEFLATED) as file:
-        file.writestr("xl/worksheets/sheet1.xml", bytes(1_000_000))
-    # It may also lie about its size; what counts is what comes out.
-    bomb.write_bytes(bomb.read_bytes().replace((1_000_000).to_bytes(4, "little"), (10).to_bytes(4, "little")))
+def grown(folder: Path, ending: str, more: str) -> Path:
+    """Return an example with *more* rows."""
+    last = b'<table:table-row><table:table-cell office:value-type="string"><text:p>OIL-1'
+    path, end = folder / f"spreadsheet.{ending}", b"</sheetData>" if ending == "xlsx" else last
+    with zipfile.ZipFile(EXAMPLES / path.name) as old, zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as new:
+        for name in old.namelist():
+            new.writestr(name, old.read(name).replace(end, more.encode() + end))
+    return path
+
+
+ROWS = '<table:table-row table:number-rows-repeated="{}">{}</table:table-row>'
+ONE = '<table:table-cell office:value-type="float" office:value="1"/>'
+FAR_AWAY = {
+    "xlsx": '<row><c r="Z100000"><v>1</v></c></row>',
+    "ods": ROWS.format(100_000, "<table:table-cell/>")
+    + ROWS.format(1, '<table:table-cell table:number-columns-repeated="25"/>' + ONE),
+}
+
+
+@pytest.mark.parametrize("ending", FAR_AWAY)
+def test_one_cell_far_away_does_not_fill_the_memory(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, ending: str
+) -> None:
+    """All cells between it and the others take room. With enough of it the same file is read."""
+    path = grown(tmp_path, ending, FAR_AWAY[ending])
+    assert sum(isinstance(one, Article) for one in read_articles(path)) == 3
+    monkeypatch.setattr(sheets, "MAX_MEMORY_BYTES", 48 * 1024 * 1024)
+    assert len(example(path.name)) == 3
     with pytest.raises(UnreadableFile, match="save it as CSV, which may have any size"):
-        read_articles(bomb)
-    monkeypatch.setattr(sheets, "MAX_UNPACKED_BYTES", 10_000_000)  # then it would be unpacked
-    with pytest.raises(UnreadableFile, match="a spreadsheet that cannot be read"):
-        read_articles(bomb)
+        read_articles(path)
 
 
 def test_one_line_that_stands_for_many_rows_counts_as_many(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    path = tmp_path / "stock.ods"
-    many = b'row table:number-rows-repeated="2000">'
-    last = b'<table:table-row><table:table-cell office:value-type="string"><text:p>OIL-1'
-    with zipfile.ZipFile(EXAMPLES / "spreadsheet.ods") as old, zipfile.ZipFile(path, "w") as new:
-        for name in old.namelist():
-            content = old.read(name)
-            assert name != "content.xml" or last in content
-            new.writestr(name, content.replace(last, last.replace(b"row>", many, 1)))
-    assert sum(1 for _ in read_articles(path)) == 2_002
-    monkeypatch.setattr(sheets, "MAX_CELLS", 5_000)
+    path = grown(tmp_path, "ods", ROWS.format(2_000, ONE))
+    assert sum(1 for _ in read_articles(path)) == 2_003
+    monkeypatch.setattr(sheets, "MAX_TEXT_BYTES", 5_000)
     with pytest.raises(UnreadableFile, match="too large for a spreadsheet"):
         read_articles(path)
+
+
+def test_nothing_that_was_written_out_stays(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    articles = read_articles(EXAMPLES / "spreadsheet.xlsx")
+    assert len(list(tmp_path.iterdir())) == 1
+    assert len(list(articles)) == 3
+    gc.collect()
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_a_full_disk_is_not_blamed_on_the_file(tmp_path: Path) -> None:
+    (tmp_path / "begun").symlink_to("/dev/full")
+    assert workbook.write_out(EXAMPLES / "spreadsheet.xlsx", tmp_path, 10_000) is workbook.Ended.NO_ROOM
 
 
 @pytest.mark.parametrize("content", [b"PK\x03\x04" + bytes(100), b"\xd0\xcf\x11\xe0" + bytes(100)])

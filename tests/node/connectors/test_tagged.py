@@ -62,3 +62,7 @@ def test_a_table_in_the_text_of_a_feed_is_not_the_feed(tmp_path: Path) -> None:
     (tea,) = read(tmp_path, feed)
     assert isinstance(tea, Article)
     assert tea.listing["title"] == "Tea"
+
+
+def test_a_row_is_no_wider_than_in_excel() -> None:
+    assert len(tagged._cells('<td colspan="999">' * 1_000)) <= tagged.MAX_COLUMNS + 999
