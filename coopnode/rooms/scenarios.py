@@ -29,8 +29,15 @@ MOST_SIGNS_IN_ALL = 60_000
 DIGITS = 6
 _HIGHEST_POWER = 100
 _FIGURE_SIGNS = frozenset("0123456789.,'| %")
-_FUNCTIONS: Mapping[str, Callable[..., float]] = {"min": min, "max": max, "abs": abs, "round": round}
+_FUNCTIONS: Mapping[str, Callable[..., float]] = {
+    "min": min,
+    "max": max,
+    "abs": abs,
+    # Never a whole number: to round one at the billionth place, Python first writes down ten to that power.
+    "round": lambda value, places=0: round(float(value), places),
+}
 _CALLS = re.compile(rf"\b({'|'.join(_FUNCTIONS)})\s*\(", re.IGNORECASE)
+_WARNED_OF = re.compile(r"\\|\b\d[\w.]*(?:and|else|for|i[fns]|not|or)")
 _PERCENT = re.compile(r"(\d+(?:\.\d+)?)\s*%")
 
 
@@ -116,7 +123,9 @@ class _Table:
         used: dict[str, float] = {}
 
         def put_in(found: re.Match[str]) -> str:
-            name = self._by_fold[found[0].casefold()]
+            name = self._by_fold.get(found[0].casefold())
+            if name is None:  # to a pattern the Turkish i without a dot is an i
+                return found[0]
             word = f"n{self._names.index(name)}"
             used[word] = self.value(name, column)
             return word
@@ -126,7 +135,7 @@ class _Table:
             text = re.sub(r"(?<=\d),(?=\d)", ".", text)  # "0,32": nothing else has a comma here
         text = _PERCENT.sub(r"(\1/100)", text.replace("×", "*").replace("÷", "/").replace("−", "-").replace("^", "**"))
         try:
-            value = float(_reader(used).eval(text.strip()))
+            value = float(_reader(used).eval(text, _parsed(text)))
         except ZeroDivisionError:
             raise _Trouble(_("It divides by zero.")) from None
         except OverflowError:
@@ -138,6 +147,13 @@ class _Table:
         if not math.isfinite(value):
             raise _Trouble(_("The number becomes too large."))
         return value
+
+
+def _parsed(text: str) -> ast.expr:
+    """Read one formula. Raises SyntaxError, also where Python would only warn, and quote the formula in the log."""
+    if _WARNED_OF.search(text):
+        raise SyntaxError
+    return ast.parse(text.strip(), mode="eval").body
 
 
 def _reader(names: Mapping[str, float]) -> SimpleEval:
@@ -154,7 +170,7 @@ def _reader(names: Mapping[str, float]) -> SimpleEval:
         functions=dict(_FUNCTIONS),
         names=dict(names),
     )
-    allowed = (ast.Expr, ast.BinOp, ast.UnaryOp, ast.Call, ast.Name, ast.Constant)
+    allowed = (ast.BinOp, ast.UnaryOp, ast.Call, ast.Name, ast.Constant)
     reader.nodes = {node: read for node, read in reader.nodes.items() if node in allowed} | {ast.Constant: _constant}
     return reader
 
@@ -182,6 +198,8 @@ def _figures(said: str) -> tuple[float, ...] | None:
     try:
         values = [_number(one) for one in parts]
     except (WrongCell, BadInput):
+        return None
+    if not all(map(math.isfinite, values)):
         return None
     return (values[0],) * len(COLUMNS) if len(values) == 1 else tuple(values)
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from typing import Any
 
 import pytest
@@ -101,9 +103,21 @@ def test_a_guest_without_the_talk_reads_none_that_comes_late(house: House) -> No
 
 def test_a_formula_is_made_of_numbers() -> None:
     """A text times a number would take all memory of the node that opens the room."""
-    for formula in ("'a' * 9999", "b'a' * 9999", "True + n"):
+    for formula in ("'a' * 9999", "b'a' * 9999", "True + n", "1; 2", "a = 1", "1if n else 2"):
         [shown, _] = scenarios.work_out({"price": formula, "n": "1"})
         assert "This cannot be read" in shown["trouble"], formula
+
+
+def test_no_formula_rounds_for_ever() -> None:
+    """In a process of its own: nothing else can end Python while it works out one number."""
+    rows = {"far": "round(1, -999999999)", "near": "round(1234, -2) + round(2.6)"}
+    program = f"from coopnode.rooms.scenarios import work_out; print([one['low'] for one in work_out({rows})])"
+    assert subprocess.check_output([sys.executable, "-c", program], timeout=60, text=True) == "['0', '1203']\n"
+
+
+def test_a_name_with_another_i_is_another_name() -> None:
+    [_, shown] = scenarios.work_out({"price": "2", "cost": "pr\u0131ce"})
+    assert "No line of this table is called" in shown["trouble"]
 
 
 def test_whoever_fills_a_room_with_formulas_keeps_nobody_out(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
