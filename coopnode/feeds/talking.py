@@ -8,6 +8,7 @@ and asks again where a shop is busy or does not answer. Who does what they say i
 from __future__ import annotations
 
 import json
+import logging
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass, field
 from email.utils import parsedate_to_datetime
@@ -19,6 +20,7 @@ from coopnode.connectors import Outcome
 from coopnode.errors import NodeError
 from coopnode.feeds.run import trouble
 
+log = logging.getLogger(__name__)
 TRIES = 6
 FIRST_WAIT_S = 2.0
 LONGEST_WAIT_S = 300.0
@@ -34,6 +36,7 @@ _REFUSALS = {
     404: trouble("There is nothing at this address: check it."),
     429: trouble("The other side is asked too much: ask it less often."),
 }
+_UNEXPECTED = trouble("The other side has answered in a form that is not known here: was it changed or upgraded?")
 
 
 class ShopError(NodeError):
@@ -116,6 +119,10 @@ def patiently(conversation: Conversation, now_ms: int = 0) -> Conversation:
             said = conversation.send(answer)
         except StopIteration as ended:
             return str(ended.value or "")
+        except (LookupError, TypeError, ValueError, AttributeError, ArithmeticError) as error:
+            # Connectors take an answer as its interface describes it; what is of another shape ends here.
+            log.debug("an answer of a shop could not be read", exc_info=True)
+            raise ShopError(_UNEXPECTED) from error
         answer = yield said
         if not isinstance(said, Ask):
             continue

@@ -5,6 +5,8 @@ from __future__ import annotations
 import copy
 from pathlib import Path
 
+from aiohttp import web
+
 from coopnode.connectors import Article, read_articles
 from coopnode.feeds.feed import settle
 from coopnode.feeds.shopify import Shop
@@ -125,3 +127,13 @@ async def test_a_shop_whose_prices_lack_the_tax_says_so(member: Member) -> None:
         member.adds(url, name="shop", kind="shopify", secret="shpat_1")
         await member.runs("shop")
     assert member.taxes() == {"S1": (None, False), "S2": (None, None)}
+
+
+async def test_an_answer_of_another_shape_stands_in_the_log(member: Member) -> None:
+    async def answer(_: web.Request) -> web.Response:
+        return web.json_response({"data": {"shop": 7}})
+
+    async with serving(answer) as url:
+        member.adds(url, name="shop", kind="shopify", secret="shpat_1")
+        await member.runs("shop")
+    assert "in a form that is not known here" in member.log("shop")[0]["trouble"]
