@@ -33,9 +33,10 @@ def made_small(data: bytes, side: int) -> bytes:
 
     try:
         with Image.open(BytesIO(data), formats=tuple(MOST_PIXELS)) as opened:
-            if opened.width * opened.height > MOST_PIXELS.get(opened.format or "", 0):
+            kind = "JPEG" if opened.format == "MPO" else opened.format  # phones put a second picture behind the first
+            if opened.width * opened.height > MOST_PIXELS.get(kind or "", 0):
                 raise BadInput("This picture is too large: make it smaller first.")
-            if opened.format == "JPEG" and data.count(_SCAN) > MOST_SCANS:
+            if kind == "JPEG" and data.count(_SCAN) > MOST_SCANS:
                 raise ValueError("it is drawn over and over")
             opened.thumbnail((side, side))  # a JPEG is read at a part of its size
             whole = ImageOps.exif_transpose(opened).convert("RGBA")

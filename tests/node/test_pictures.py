@@ -213,3 +213,8 @@ async def get(live: Live, path: str) -> tuple[int, bytes]:
 def _publish(tables: Tables, live: Live, rows: list[Record]) -> tuple[None, News]:
     tables.pending.add(rows)
     return None, live.core.publish(tables)
+
+
+def test_a_photograph_with_a_second_one_in_it_is_read() -> None:
+    both = drawn(kind="MPO", save_all=True, append_images=[Image.new("RGB", (40, 20))])
+    assert Image.open(BytesIO(made_small(both, 100))).size == (100, 50)
