@@ -52,6 +52,7 @@ from coopnode.server.ending import FINISH_SECONDS, Ending, last_answer, let_go
 from coopnode.server.errands import Errands
 from coopnode.server.listening import Door
 from coopnode.server.pages import site
+from coopnode.server.porch import Porch
 from coopnode.server.readiness import READINESS, Readiness
 from coopnode.server.reminding import keep_reminding
 from coopnode.server.till import Till
@@ -163,7 +164,9 @@ async def serve(core: Core, *, on_ready: Callable[[Node], None] | None = None) -
     crew, keeper = Crew(node), Keeper(core.folder, core.world)
     runner = make_runner(node, crew, keeper, finish_s=FINISH_SECONDS)
     await runner.setup()
-    door = Door(runner, runner.app[CONNECTIONS].lets_in)
+    assert runner.server is not None
+    porch = Porch(runner.server, runner.app[limiting.PROXIES], core.config.requests_a_minute)
+    door = Door(runner, runner.app[CONNECTIONS].lets_in, porch)
     runner.app[CONNECTIONS].turn_away = door.turn_away
     control = Control(node, ending, runner.app[ERRANDS], keeper, runner.app[PULSE])
     aside: list[asyncio.Task[None]] = []

@@ -81,14 +81,17 @@ def caller_of(request: web.Request) -> str | None:
 
 
 def address_of(request: web.Request) -> str:
-    """Return the address of who asks, as the last proxy that we know has it from the one before.
+    """Return the address of who asks, as the last proxy that we know has it from the one before."""
+    return behind(request.remote or "", request.headers.getall("X-Forwarded-For", []), request.app.get(PROXIES, ()))
+
+
+def behind(asks: str, lines: list[str], proxies: Networks) -> str:
+    """Return who stands behind the address that *asks*, by the *lines* of X-Forwarded-For.
 
     Each proxy writes for whom it asks behind what others have written. So the last address counts, and one before it
     only where the last is a proxy that we know.
     """
-    proxies = request.app.get(PROXIES, ())
-    said = [one for line in request.headers.getall("X-Forwarded-For", []) for one in line.split(",")]
-    asks = request.remote or ""
+    said = [one for line in lines for one in line.split(",")]
     while said and speaks_for_others(asks, proxies):
         asks = said.pop().strip()[:MOST_SIGNS]
     return asks

@@ -18,6 +18,7 @@ from aiohttp import web
 from coopnode.core import Core
 from coopnode.errors import NodeError
 from coopnode.server import sieve
+from coopnode.server.porch import Porch
 
 LAST_PORT = "last_port"
 FIRST_SOCKET = 3
@@ -25,6 +26,8 @@ FIRST_SOCKET = 3
 OURS = "coopnode-restart"
 """What such a socket is called when this program has handed it to itself."""
 LAST_IN_SECONDS = 0.01
+SILENT_SECONDS = 1
+"""After so long a caller is let in though it has said nothing."""
 WAITING = 1_024
 """So many buyers may wait while the node starts again."""
 AT_ONCE = 32
@@ -37,6 +40,7 @@ class Guarded(socket.socket):
     """A listening socket that lets in only who may come; the others' connections end before anything is read."""
 
     lets_in: LetsIn = staticmethod(lambda _: True)
+    porch: Porch | None = None
     _taken = 0
 
     def accept(self) -> tuple[socket.socket, tuple[str, int]]:
@@ -53,10 +57,13 @@ class Guarded(socket.socket):
             except OSError:
                 self._taken = 0
                 raise
-            if self.lets_in(address[0]):
+            if not self.lets_in(address[0]):
+                os.close(number)
+                continue
+            connection = socket.socket(self.family, self.type, self.proto, fileno=number)
+            if self.porch is None or not self.porch.takes(connection, address[0]):
                 self._taken += 1
-                return socket.socket(self.family, self.type, self.proto, fileno=number), address
-            os.close(number)
+                return connection, address
         self._taken = 0
         raise BlockingIOError
 
@@ -64,7 +71,8 @@ class Guarded(socket.socket):
 class Door:
     """The listening sockets of one node's public port."""
 
-    def __init__(self, runner: web.AppRunner, lets_in: LetsIn) -> None:
+    def __init__(self, runner: web.AppRunner, lets_in: LetsIn, porch: Porch) -> None:
+        self._porch = porch
         self._runner = runner
         self._lets_in = lets_in
         self._held: list[socket.socket] = []
@@ -87,7 +95,9 @@ class Door:
         for one in given or [_bind(core.config.host, core.config.port)]:
             self._held.append(one.dup())  # the runner closes its own
             guarded = Guarded(one.family, one.type, one.proto, fileno=one.detach())
-            guarded.lets_in = self._lets_in
+            guarded.lets_in, guarded.porch = self._lets_in, self._porch
+            if sys.platform == "linux":  # a caller comes in with its first bytes, so that the porch can look at them
+                guarded.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, SILENT_SECONDS)
             self._taken.append(guarded)
             sieve.turn_away(guarded, ())  # the process before this one may have left somebody there
             await web.SockSite(self._runner, guarded, backlog=WAITING).start()
@@ -107,6 +117,7 @@ class Door:
         loop = asyncio.get_running_loop()
         for one in self._taken:
             loop.remove_reader(one)
+        await self._porch.empty()
         await asyncio.sleep(LAST_IN_SECONDS)  # whom the loop has let in already must not meet a closed server
         for site in list(self._runner.sites):
             await site.stop()

@@ -39,6 +39,7 @@ CROWD = 32
 """Questions of one caller that are here at once. A page with all its pictures, through a proxy, stays below it."""
 PACE_SECONDS = 0.005
 """Between two questions of a crowd: more than anybody may ask in the long run, and a fraction of what a node can do."""
+TOO_MUCH = "You have asked a lot in a short time. Wait a moment.\n"
 LANE = web.RequestKey("lane", ExitStack)
 MOST_WAITING = 256
 """All callers together. Beyond it the longest line gives way."""
@@ -116,7 +117,7 @@ def lanes() -> Middleware:
         if hdrs.UPGRADE in request.headers:
             caller += " links"  # who holds them and says nothing must not stand before pages
         if found.is_full(caller):
-            refused = web.Response(status=429, text="You have asked a lot in a short time. Wait a moment.\n")
+            refused = web.Response(status=429, text=TOO_MUCH)
             refused.force_close()
             return refused  # as cheap as can be: no page, no language
         with ExitStack() as lane:

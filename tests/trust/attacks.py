@@ -324,7 +324,7 @@ async def _recovered(url: str, pid: int, quiet_ms: float, seed: int) -> float:
         waited = await buy(url, pid, 0.2, seed)
         if not waited.failed and statistics.median(waited.ms) <= max(MOST_SLOWER * quiet_ms, 50):
             break
-    return time.perf_counter() - began - 0.2
+    return max(0.0, time.perf_counter() - began - 0.2)
 
 
 async def _try(shops: tuple[Shop, Shop], name: str, seconds: float, seed: int) -> Held:
