@@ -222,7 +222,8 @@ def _read_header(raw: BinaryIO) -> tuple[About, bytes, dict[str, Any]]:
         about = About(
             str(said["name"]), str(said["member"]), str(said["coop"]), int(said["made_ms"]), said["sealed"] is True
         )
-    except (ValueError, KeyError, TypeError) as error:
+        datetime.fromtimestamp(about.made_ms / 1_000, UTC)  # it is shown before anything else is checked
+    except (ValueError, KeyError, TypeError, OverflowError, OSError, RecursionError) as error:
         raise NodeError(_DAMAGED) from error
     return about, line, said
 

@@ -261,8 +261,8 @@ def _advice(value: str) -> str:
 
 def _is_place(url: str) -> bool:
     """Whether other nodes would call this URL of ours. One with a path is that of a host, who is called instead."""
-    parts = urlsplit(url)
     try:
+        parts = urlsplit(url)
         port = parts.port
     except ValueError:
         return False

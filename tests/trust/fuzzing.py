@@ -31,8 +31,9 @@ from tests.trust.mutating import Mutator, Quick
 from tests.trust.parsers import PROTOCOL, Case, Parser, as_if_signed, in_bytes, in_hex
 from tests.trust.parts import Allowance, Figure
 from tests.trust.readers import READERS, tidy
+from tests.trust.stocks import STOCKS
 
-PARSERS = {one.name: one for one in (*PROTOCOL, *READERS)}
+PARSERS = {one.name: one for one in (*PROTOCOL, *READERS, *STOCKS)}
 CORPUS = Path(__file__).with_name("corpus")
 WANTED = 1_000_000
 SLOW_S = 0.1
@@ -41,6 +42,8 @@ MOST_MEMORY = 128 * 1024 * 1024
 """What one process may take beyond what it has when it begins: a message of 2 MB, its value, and what is made of it."""
 _KEPT_BYTES = 3_000
 _SEED_BYTES = 30_000
+_MOST_ENDINGS = 2_000
+"""A parser that has more repeats in its sentences what it was given."""
 _DETAILS = re.compile(r"'[^']*'|\"[^\"]*\"|\d+|[^\x20-\x7e]+")
 
 
@@ -140,14 +143,16 @@ def attack(name: str, seconds: float, seed: int, most_inputs: int = 2**62) -> Tr
         pool = [*parser.seeds(), *kept(name)]
         for case in pool:
             attempt(parser, case, tried)
-        pool = [case for case in pool if sum(map(len, parts_of(case))) <= _SEED_BYTES]
+        pool = [case for case in pool if _size(case) <= _SEED_BYTES]
+        # Else what has swollen once is changed for ever, and takes the time of a hundred others.
+        most_bytes = 2 * max(map(_size, pool))
         mutator = Mutator(random, [part for case in pool for part in parts_of(case)], parser.most)
         gc.collect()
         gc.freeze()
         began, before = time.process_time(), _memory()
         while tried.inputs < most_inputs and (tried.inputs % 16 or time.process_time() - began < seconds):
             case = mutator.case(random.choice(pool), parser.fields)
-            if attempt(parser, case, tried):
+            if attempt(parser, case, tried) and _size(case) <= most_bytes:
                 pool.append(case)
         tried.seconds = time.process_time() - began
         tried.memory = _memory() - before
@@ -191,7 +196,7 @@ def attempt(parser: Parser, case: Case, tried: Tried) -> bool:
     if isinstance(ended, Fault):
         tried.faults.setdefault(ended.what.split("\n")[0], ended)
         return False
-    if ended in tried.kept:
+    if ended in tried.kept or len(tried.kept) >= _MOST_ENDINGS:
         return False
     text = written(case)
     tried.kept[ended] = text if len(text) < _KEPT_BYTES else ""
@@ -238,6 +243,10 @@ def parts_of(value: Any) -> Iterator[bytes]:
     elif isinstance(value, (list, dict)):
         for one in value.values() if isinstance(value, dict) else value:
             yield from parts_of(one)
+
+
+def _size(case: Case) -> int:
+    return sum(map(len, parts_of(case)))
 
 
 def file_of(name: str) -> str:

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import io
 import json
+import re
 import zipfile
 import zlib
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import islice
 from random import Random
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -26,9 +28,14 @@ TOKENS = (
     *b"\" ' , ; < > </ & &x; &#0; <![CDATA[ ]]> { } [ ] : null x ( ) % / = -1 1e999 NaN 0.0000001 1.234,56".split(),
     *(b"\0", b"\xff\xfe", b"\xef\xbb\xbf", b"\t", b"\n", b"\r\n", b"\\u0000", b"\\ud800", b"9" * 30, b" x "),
     *(b"\xd9\xa3", b"\xc2\xbd", b"\xc2\xb2", b"\xe2\x80\xae", b"\xf0\x9f\x8d\x9e", b"\xed\xa0\x80", b"\xff"),
+    *(b"\xc4\xb0", b"\xc4\xb1", b"\xc3\x9f"),  # letters that are others, or more, in the other case
     b"<!DOCTYPE a [<!ENTITY b 'c'>]>",
 )
 SIGNATURE_BYTES = 64
+_DIGITS = re.compile(rb"[0-9]+")
+_WRITTEN_NUMBERS = (b"", b"1e999999", b"9" * 5_000, *(b"%d" % (sign * one) for one in NUMBERS for sign in (1, -1)))
+_CELL_BYTES = 32
+"""A shorter text may be replaced as a whole."""
 _UNPACKED_BYTES = 20_000
 T = TypeVar("T")
 _Make = Callable[[Any], bytes]
@@ -71,12 +78,11 @@ class Mutator:
         if isinstance(value, bytes):
             return self.data(value)[: self._most]
         value = value.copy()
-        places = [place for place, one in _items(value) if _has_bytes(one)]
-        if not places:
+        place = self._place(value)
+        if place is None:
             return value
-        place = self._random.choice(places)
         if type(value) is list and self._random.random() < 0.3:
-            other = self._random.choice(places)
+            other = self._place(value)
             match self._random.randrange(3):
                 case 0 if len(value) > 1:
                     del value[place]
@@ -88,11 +94,25 @@ class Mutator:
             value[place] = self._within(value[place])
         return value
 
+    def _place(self, value: Any) -> Any:
+        """Return a place in a list or a map where there are bytes; None where it has none."""
+        places = list(range(len(value)) if type(value) is list else value)
+        while places:
+            place = places.pop(self._random.randrange(len(places)))
+            if _has_bytes(value[place]):
+                return place
+        return None
+
     def data(self, data: bytes) -> bytes:
         """Return *data* with something in it changed."""
         chance = self._random.random()
         if chance < 0.0005:
             return self._swollen(data)
+        if chance < 0.04 and (numbers := list(islice(_DIGITS.finditer(data), 50))):
+            start, end = self._random.choice(numbers).span()
+            return data[:start] + self._random.choice(_WRITTEN_NUMBERS) + data[end:]
+        if chance > 0.8 and len(data) < _CELL_BYTES and data.isascii():
+            return self._random.choice(self._random.choice((TOKENS, _WRITTEN_NUMBERS, self._parts or TOKENS)))
         if chance > 0.15 and (taken := _taken_apart(data)) is not None:
             value, put_together = taken
             with suppress(ValueError, OverflowError, TypeError, AttributeError, LookupError, RecursionError):
@@ -172,7 +192,7 @@ def _items(value: Any) -> list[tuple[Any, Any]]:
 
 def _has_bytes(value: Any) -> bool:
     if isinstance(value, (list, dict)):
-        return any(_has_bytes(one) for _, one in _items(value))
+        return any(map(_has_bytes, value if isinstance(value, list) else value.values()))
     return isinstance(value, bytes)
 
 

@@ -1,4 +1,4 @@
-"""Everything else that reads what strangers write: stock files, shopping lists, searches, JSON, links, key files.
+"""Everything else that reads what strangers write: lists, searches, JSON, links, formulas, pictures, keys, settings.
 
 The thing to understand: a reader may refuse in its own words only (`BadInput`, `UnreadableFile` and the like); what a
 person then sees is a sentence, not a page that says "error 500".
@@ -12,21 +12,28 @@ import tempfile
 from collections.abc import Callable
 from dataclasses import fields
 from functools import cache
+from io import BytesIO
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import patch
+from warnings import catch_warnings
 
-from coopnode import keystore
+from PIL import Image
+
+from coopnode import backup, config, keystore, pictures
+from coopnode.catalog import typed
 from coopnode.catalog.cursor import Cursor
 from coopnode.catalog.wish import Sort
-from coopnode.connectors import Article, BadRow, Counted, UnreadableFile, open_columns, read_articles
-from coopnode.connectors.columns import propose
+from coopnode.connectors import UnreadableFile
 from coopnode.contract.operations import OPERATIONS
 from coopnode.errors import NodeError
 from coopnode.gossip import joining
+from coopnode.rooms import scenarios
 from coopnode.server import questions
 from coopnode.shopping import hours, lists, reading
 from coopnode.shopping.match import Choice
+from coopnode.store import address
 from coopnode.trade import baskets
 from protocol.errors import Refused
 from protocol.limits import KIB, MIB
@@ -34,7 +41,7 @@ from tests.node.catalog.shops import Shops
 from tests.trust.parsers import Case, Parser
 
 ROOT = Path(__file__).parents[2]
-_REFUSALS = (NodeError, UnreadableFile, Refused)
+REFUSALS = (NodeError, UnreadableFile, Refused)
 
 
 @cache
@@ -52,26 +59,21 @@ def tidy() -> None:
     _shops.cache_clear()
 
 
-# ── stock files ───────────────────────────────────────────────────────────────────────────────────────
+def in_file(data: bytes, name: str = "written") -> Path:
+    """Return a file that holds *data*, until the next one of that name is asked for."""
+    path = _folder() / name
+    path.write_bytes(data)
+    return path
 
 
-def _importer(path: Path) -> Parser:
-    """Return what reads files like the example at *path*."""
+def text_of(data: bytes) -> str:
+    """Return what somebody has typed."""
+    return data.decode("utf-8", "replace")
 
-    def read(case: Case) -> str:
-        file = _folder() / path.name
-        file.write_bytes(case["data"])
-        ways = dict[str, None]()
-        try:
-            for one in read_articles(file):
-                if isinstance(one, (Article, Counted)):
-                    assert one.records(1)
-                ways[one.cause if isinstance(one, BadRow) else type(one).__name__] = None
-        except UnreadableFile:
-            propose(open_columns(file))  # what `coopnode import` does next, to ask what the columns are
-        return ", ".join(ways)
 
-    return Parser(path.name, lambda: [{"data": path.read_bytes()}], read, 8 * KIB, refusals=_REFUSALS)
+def seeds(*examples: bytes) -> Callable[[], list[Case]]:
+    """Return the cases of a parser that is given bytes alone."""
+    return lambda: [{"data": one} for one in examples]
 
 
 # ── what buyers type ──────────────────────────────────────────────────────────────────────────────────
@@ -88,7 +90,7 @@ def _texts(*names: str) -> Callable[[], list[Case]]:
 
 
 def _text(read: Callable[[str], object]) -> Callable[[Case], object]:
-    return lambda case: read(case["data"].decode("utf-8", "replace"))
+    return lambda case: read(text_of(case["data"]))
 
 
 def _list(case: Case) -> str:
@@ -117,6 +119,29 @@ def _search(text: str) -> None:
 
 def _links(write: Callable[[Any], str], *said: Any) -> Callable[[], list[Case]]:
     return lambda: [{"data": write(one).encode()} for one in said]
+
+
+def _formulas() -> list[Case]:
+    said = (b"round(price * 1.5, 2)", b"min(price, 3) ^ 2 / 10 %", b"abs(-PRICE) - 0,32", b"cost")
+    return [{"called": b"price", "figure": b"20 | 25 | 30", "data": one} for one in said]
+
+
+def _formula(case: Case) -> str:
+    rows = {text_of(case["called"]): text_of(case["figure"]), "cost": text_of(case["data"])}
+    return ", ".join(one["trouble"][:20] for one in scenarios.work_out(rows))
+
+
+def _picture(case: Case) -> None:
+    """With room for small ones alone: an honest photograph takes longer than a parser may."""
+    with patch.dict(pictures.MOST_PIXELS, dict.fromkeys(pictures.MOST_PIXELS, 10_000)), catch_warnings(action="ignore"):
+        pictures.made_small(case["data"], 4)
+
+
+def _pictures() -> list[Case]:
+    files = {kind: BytesIO() for kind in pictures.MOST_PIXELS}
+    for kind, file in files.items():
+        Image.new("RGB", (6, 3), "red").save(file, kind)
+    return [{"data": file.getvalue()} for file in files.values()]
 
 
 # ── what programs send ────────────────────────────────────────────────────────────────────────────────
@@ -149,7 +174,7 @@ def _json(case: Case) -> str:
     async def body() -> bytes:
         return bytes(case["data"])
 
-    request = Mock(content_type="application/json", read=body)
+    request: Any = SimpleNamespace(content_type="application/json", read=body)
     ways = []
     for kind in _KINDS:
         try:
@@ -166,6 +191,27 @@ def _at_once(running: Any) -> None:
         running.send(None)
     except StopIteration:
         return
+
+
+# ── what owners write and keep ────────────────────────────────────────────────────────────────────────
+
+_SETTINGS = (
+    b'name = "Mill"\nport = 8420\n',
+    b'public_url = "https://shop.example:8443"\n',
+    b'trusted_proxies = ["10.0.0.0/8"]\nmetrics_to = ["::1"]\n',
+    b'replica = "scoped"\nreplica_regions = ["46.9,7.4,50"]\n',
+    b'email = "a@b.example"\nsmtp_server = "smtp://b.example"\n',
+)
+_DATABASE = b"postgresql://anna:se%40cret@one:5432,[::1]:5433/hub?sslmode=require&connect_timeout=3"
+_BACKUP = json.dumps({"name": "Mill", "member": _MEMBER, "coop": "", "made_ms": 2**40, "sealed": False}).encode()
+
+
+def _database(text: str) -> None:
+    address.read(text, {"HOME": "/nowhere", "PGUSER": "anna"})
+
+
+def _backup(case: Case) -> None:
+    assert backup._read_header(BytesIO(backup.FIRST + case["data"]))[0].made
 
 
 # ── keys ──────────────────────────────────────────────────────────────────────────────────────────────
@@ -186,8 +232,7 @@ def _key_files() -> list[Case]:
 
 
 def _key_file(case: Case) -> None:
-    path = _folder() / "damaged.json"
-    path.write_bytes(case["data"])
+    path = in_file(case["data"])
     keystore.is_sealed(path)
     keystore.load(path, None)
 
@@ -215,26 +260,31 @@ _HOURS = (
 )
 
 READERS = (
-    *map(_importer, sorted((ROOT / "examples" / "formats").iterdir())),
-    Parser("shopping list", _texts("lines.tsv", "unseen.tsv"), _list, reading.MAX_BYTES, refusals=_REFUSALS),
-    Parser("search", _texts("lines.tsv", "goods.tsv"), _text(_search), 500, refusals=_REFUSALS),
-    Parser("opening hours", lambda: [{"data": one} for one in _HOURS], _text(hours.read), KIB, refusals=_REFUSALS),
-    Parser("link to a list", _links(lists.to_link, _LIST), _text(lists.from_link), 8 * KIB, refusals=_REFUSALS),
-    Parser("link to a basket", _links(baskets.to_text, _BASKET), _text(baskets.from_text), 8 * KIB, refusals=_REFUSALS),
+    Parser("shopping list", _texts("lines.tsv", "unseen.tsv"), _list, reading.MAX_BYTES, refusals=REFUSALS),
+    Parser("typed search", seeds(b'"rye bread" colour:red size:"x l" M8x40 4006381333931'), _text(typed.read), KIB),
+    Parser("opening hours", seeds(*_HOURS), _text(hours.read), KIB, refusals=REFUSALS),
+    Parser("link to a list", _links(lists.to_link, _LIST), _text(lists.from_link), 8 * KIB, refusals=REFUSALS),
+    Parser("link to a basket", _links(baskets.to_text, _BASKET), _text(baskets.from_text), 8 * KIB, refusals=REFUSALS),
     Parser(
         "next page",
-        lambda: [{"data": b"1f.3.0.4d2.0.1.2.3"}],
+        seeds(b"1f.3.0.4d2.0.1.2.3"),
         _text(lambda text: _shops().ask("flour", cursor=str(Cursor.read(text, Sort.RELEVANCE)))),
         KIB,
-        refusals=_REFUSALS,
+        refusals=REFUSALS,
     ),
-    Parser("JSON", lambda: [{"data": json.dumps(one).encode()} for one in _SENT], _json, 64 * KIB, refusals=_REFUSALS),
+    Parser("JSON", lambda: [{"data": json.dumps(one).encode()} for one in _SENT], _json, 64 * KIB, refusals=REFUSALS),
     Parser(
         "names of members",
-        lambda: [{"data": _NAMES}, {"data": b"[" * 5_000}],
+        seeds(_NAMES, b"[" * 5_000),
         lambda case: joining.read_names(case["data"]),
         MIB,
     ),
-    Parser("key file", _key_files, _key_file, 64 * KIB, refusals=_REFUSALS),
-    Parser("paper with a key", _papers, _text(_paper), 8 * KIB, refusals=_REFUSALS),
+    Parser("key file", _key_files, _key_file, 64 * KIB, refusals=REFUSALS),
+    Parser("paper with a key", _papers, _text(_paper), 8 * KIB, refusals=REFUSALS),
+    Parser("formula", _formulas, _formula, scenarios.MOST_SIGNS, ("data", "data", "figure", "called")),
+    Parser("settings", seeds(*_SETTINGS), lambda case: config.load(in_file(case["data"])), 8 * KIB, refusals=REFUSALS),
+    Parser("address of a database", seeds(_DATABASE), _text(_database), KIB, refusals=(address.UnreadableError,)),
+    Parser("head of a backup", seeds(_BACKUP), _backup, 8 * KIB, refusals=REFUSALS),
+    Parser("picture", _pictures, _picture, 8 * KIB, refusals=REFUSALS),
+    Parser("search", _texts("lines.tsv", "goods.tsv"), _text(_search), 500, refusals=REFUSALS),
 )
