@@ -16,6 +16,7 @@ import logging
 from array import array
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
+from functools import cache
 from itertools import chain, repeat
 from pathlib import Path
 from typing import Any
@@ -275,7 +276,8 @@ class Follower:
             self._put_stock(stream, (rows or {}).items())
 
     def _put_stock(self, stream: Stream, rows: Rows) -> None:
-        self.stock.put(stream.member_id, ((key, _unpacked(value)) for key, value in rows))
+        unpacked = cache(_unpacked)  # what came with one import differs by the quantity alone
+        self.stock.put(stream.member_id, ((key, unpacked(value)) for key, value in rows))
 
     def _change(self, stream: Stream, changed: Changed, seq: int) -> None:
         idle = self._done == self._seq

@@ -125,6 +125,8 @@ class Tries:
         ).fetchone()
         if row is None:
             return []
+        if not row[1]:  # nothing to sort in, so no key needs its hash
+            return list(self._body(row[0]).items())
         return [(key, value) for _, key, value in self._rows(collection_id, prefix, *row)]
 
     def chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
