@@ -13,8 +13,9 @@ from coopnode.cli.root import State, json_option, pass_state, shows_example
 from coopnode.errors import BadInput, NodeError
 from coopnode.folder import Folder
 
-FILE = "sqlite"
-"""What the file in the data folder is called on the command line."""
+FILE, SERVER = "sqlite", "postgres"
+"""What the two kinds of store are called on the command line."""
+_SCHEMES = ("postgresql://", "postgres://")
 
 
 @click.group()
@@ -24,25 +25,31 @@ def store() -> None:
 
 
 @store.command()
-@click.argument("to")
+@click.argument("places", nargs=-1, required=True, metavar="[FROM] TO")
 @click.option("--replace", is_flag=True, help="Throw away what a node has left there before.")
 @json_option
-@shows_example("coopnode store migrate postgresql://coopnode@db.example/hub", "coopnode store migrate sqlite")
+@shows_example("coopnode store migrate postgresql://coopnode@db.example/hub", "coopnode store migrate postgres sqlite")
 @pass_state
-def migrate(state: State, *, to: str, replace: bool, as_json: bool) -> None:
+def migrate(state: State, *, places: tuple[str, ...], replace: bool, as_json: bool) -> None:
     """Copy the whole database to TO, check it there, and use it from then on.
 
-    TO is an address that begins with postgresql://, or `sqlite` for the file in the data folder. The node must be
-    stopped. Broken off, the same command goes on where it was; until all is there, the old database stays in use.
+    TO is an address that begins with postgresql://, `postgres` for the database that PGDATABASE, PGHOST and PGUSER
+    name, or `sqlite` for the file in the data folder. FROM, `sqlite` or `postgres`, is checked if you say it.
+
+    The node must be stopped. Broken off, the same command goes on where it was; until all is there, the old database
+    stays in use.
     """
-    if to != FILE and not to.startswith(("postgresql://", "postgres://")):
-        raise BadInput(f"Say where to: an address that begins with postgresql://, or {FILE}.")
-    folder = state.folder
+    from coopnode import config as configs
+
+    folder, to = state.folder, _setting(places[-1])
     folder.check_exists()
+    kind = SERVER if configs.load(folder.config).store else FILE
+    if places[:-1] not in ((), (kind,)):
+        raise BadInput(f"The database of this node is in {kind}: say that as FROM, or only where to.")
     if Running.find(folder) is not None:
         raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
     with folder.lock():
-        rows, aside = move_store(folder, "" if to == FILE else to, replace=replace)
+        rows, aside = move_store(folder, to, replace=replace)
     if as_json:
         show.as_json({"rows": rows, "before": None if aside is None else str(aside)})
         return
@@ -51,6 +58,21 @@ def migrate(state: State, *, to: str, replace: bool, as_json: bool) -> None:
         show.line(f"The old database lies in {aside}. Delete it when nothing is missing.")
     else:
         show.line("The old database is still in PostgreSQL. Drop it there when nothing is missing.")
+
+
+def _setting(place: str) -> str:
+    """Return the setting `store` that leads to a place."""
+    from coopnode.store import address
+
+    if place == FILE:
+        return ""
+    if place.startswith(_SCHEMES):
+        return place
+    if place == SERVER and os.environ.get("PGDATABASE"):
+        return address.of_environment()
+    raise BadInput(
+        f"Say where to: an address that begins with postgresql://, {SERVER} where PGDATABASE is set, or {FILE}."
+    )
 
 
 def move_store(folder: Folder, to: str, *, replace: bool) -> tuple[int, Path | None]:

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from getpass import getuser
 from pathlib import Path
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 VARIABLES = {
     "host": "PGHOST",
@@ -104,6 +104,12 @@ def read(url: str, environment: Mapping[str, str] = os.environ) -> Address:
     if found.mode not in MODES or found.target not in TARGETS:
         raise UnreadableError("sslmode or target_session_attrs")
     return found
+
+
+def of_environment(environment: Mapping[str, str] = os.environ) -> str:
+    """Write down where PostgreSQL's variables lead, for a node that will run without them. Leaves the password out."""
+    said = {name: environment.get(variable) for name, variable in VARIABLES.items() if name != "password"}
+    return "postgresql://?" + "&".join(f"{name}={quote(value)}" for name, value in said.items() if value)
 
 
 def _said(url: str) -> dict[str, str]:

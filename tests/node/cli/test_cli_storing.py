@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from coopnode import config as configs
+from coopnode.store import address
 from tests import postgres
 from tests.node.cli.typed import GOOD, Member
 
@@ -37,6 +38,21 @@ def test_a_node_moves_to_postgresql_and_back(member: Member, url: str) -> None:
     assert member.gets("store", "migrate", "sqlite")["before"] is None
     assert configs.load(member.home / "config.toml").store == ""
     assert member.skus() == ["B2"]
+
+
+def test_both_places_can_be_named_by_their_kind(member: Member, url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    found = address.read(url)
+    said = {"HOST": found.hosts[0][0], "USER": found.user, "DATABASE": found.database, "OPTIONS": found.options}
+    monkeypatch.delenv("PGDATABASE", raising=False)
+    assert "where PGDATABASE is set" in member.fails("store", "migrate", "sqlite", "postgres")
+    with monkeypatch.context() as shell:
+        for name, value in (said | {"PASSWORD": "secret"}).items():
+            shell.setenv(f"PG{name}", value)
+        assert member.types("store", "migrate", "sqlite", "postgres").exit_code == 0
+        assert "is in postgres" in member.fails("store", "migrate", "sqlite", "postgres")
+    assert address.read(configs.load(member.home / "config.toml").store) == found
+    assert member.types("store", "migrate", "postgres", "sqlite").exit_code == 0
+    assert member.skus() == ["A1", "B2"]
 
 
 def test_what_is_left_there_is_thrown_away_only_when_told_so(member: Member, url: str) -> None:
