@@ -173,7 +173,10 @@ class Store:
         """Run *function* on this thread's reader connection, in one consistent snapshot."""
         tables: Tables | None = getattr(self._local, "tables", None)
         if tables is None:
-            connection = self._connect(READER_CACHE_KB)
+            try:
+                connection = self._connect(READER_CACHE_KB)
+            except sqlite3.Error as error:
+                raise explain(error, self.path) from error
             connection.execute("PRAGMA query_only = ON")
             self._readers.append(connection)
             tables = self._local.tables = bind(connection, self._bodies)

@@ -28,6 +28,12 @@ FEW = 2_000
 """So many rows at a time of an answer that may be large."""
 AGAIN_SECONDS, TRIES = 0.25, 60
 """How to ask what has become of a transaction whose end was not heard."""
+_WATCHING = (
+    f"SET tcp_keepalives_idle = {reaching.IDLE_SECONDS}; SET tcp_keepalives_interval = {reaching.BETWEEN_SECONDS};"
+    f" SET tcp_keepalives_count = {reaching.PROBES}; SET tcp_user_timeout = {reaching.UNHEARD_MS}"
+)
+"""The server gives us up as soon as we do it. Else it keeps the lock of a writer that is gone for a quarter of an hour,
+and the place and the snapshot of a reader for two hours."""
 _READING = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"
 
 
@@ -180,7 +186,6 @@ class Connection:
 
     def _take_lock(self, raw: Line) -> None:
         """Keep every other writer out. What one remembers beside the database holds only if nobody came between."""
-        raw.run("SET tcp_keepalives_idle = 30; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3")
         raw.run(f"SET lock_timeout = '{LOCK_WAIT}'")
         try:
             raw.run(f"SELECT pg_advisory_lock({LOCK}, hashtext(current_schema()))")
@@ -217,6 +222,7 @@ class Connection:
             except address.UnreadableError:
                 raise ExplainedError(StoreError(_UNREADABLE)) from None
             self._raw = reaching.reach(found)
+            self._raw.run(_WATCHING)
         return self._raw
 
     def _many(self, sql: str, values: Sequence[Any]) -> Iterator[Any]:

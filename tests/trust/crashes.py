@@ -94,7 +94,7 @@ def sweep(place: Path, seconds: float, seed: int, most: int, twin: str) -> dict[
         if time.monotonic() > end:
             break
         killed += _kill(recorder, place, point, twin) == signal.SIGKILL
-        wrong += [f"{point}: {one}" for one in judge(lambda: _look(place), place)]
+        wrong += [f"{point}: {one}" for one in judge(lambda: look(place), place)]
     return {"killed": killed, "points": len(points), "writes": len(writes), "wrong": wrong}
 
 
@@ -177,7 +177,7 @@ def _commit_late() -> None:
     changed._transact, changed.read = transact, read
 
 
-def _look(place: Path) -> list[str]:
+def look(place: Path) -> list[str]:
     """Compare what is left with what was promised, then go on with it."""
     promises, said = Promises(), Said()
     for line in read_log(place / "log"):

@@ -2,10 +2,12 @@
  *
  * Loaded with LD_PRELOAD. Quiet until `watch_begin`, or until the process starts with WATCH_FOLDER and WATCH_KILL.
  * Each thing is logged after it has happened; the end (SIGKILL) comes instead of the chosen one. Points are fsyncs,
- * renames, truncations, removals and sends; writes are counted apart, since there are so many.
+ * renames, truncations, removals and sends; writes are counted apart, since there are so many. With `watch_fail_at`
+ * one read, write, fsync or rename is answered with an I/O error instead.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
@@ -25,7 +27,7 @@
 static char folder[PATH_MAX];
 static size_t folder_length;
 static int log_fd = -1;
-static int with_data;
+static int with_data, fail_at, uses;
 static long kill_at, kill_write, seen, writes;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
@@ -64,6 +66,12 @@ static void count(long *counter, long end) {
 
 static void point(void) { count(&seen, kill_at); }
 
+static int fails(void) {
+    if (__atomic_add_fetch(&uses, 1, __ATOMIC_SEQ_CST) != fail_at) return 0;
+    errno = EIO;
+    return 1;
+}
+
 /* Whether this is a file of the folder; its path inside it. */
 static int is_ours(int fd, char *path) {
     if (!folder_length || fd == log_fd) return 0;
@@ -96,6 +104,11 @@ void watch_begin(const char *where, const char *log, int data, long end, long en
     folder_length = strlen(folder);
 }
 
+int watch_fail_at(int use) {
+    fail_at = use;
+    return __atomic_exchange_n(&uses, 0, __ATOMIC_SEQ_CST);
+}
+
 long watch_seen(void) { return seen; }
 long watch_writes(void) { return writes; }
 
@@ -117,6 +130,7 @@ static int synced(int fd, int (*real)(int)) {
     char path[PATH_MAX];
     int ours = is_ours(fd, path);
     if (ours) point();
+    if (ours && fails()) return -1;
     int result = real(fd);
     if (ours && !result) note('s', 0, path, NULL, 0);
     return result;
@@ -138,6 +152,7 @@ static ssize_t written(int fd, const void *data, size_t size, off64_t offset) {
     char path[PATH_MAX];
     int ours = is_ours(fd, path);
     if (ours) count(&writes, kill_write);
+    if (ours && fails()) return -1;
     if (offset < 0) {
         ssize_t result = syscall(SYS_write, fd, data, size);
         if (ours && with_data && result > 0) note('w', lseek(fd, 0, SEEK_CUR) - result, path, data, result);
@@ -151,6 +166,12 @@ static ssize_t written(int fd, const void *data, size_t size, off64_t offset) {
 ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset) { return written(fd, data, size, offset); }
 ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) { return written(fd, data, size, offset); }
 ssize_t write(int fd, const void *data, size_t size) { return written(fd, data, size, -1); }
+
+ssize_t pread64(int fd, void *data, size_t size, off64_t offset) {
+    REAL("pread64", ssize_t, int, void *, size_t, off64_t);
+    char path[PATH_MAX];
+    return is_ours(fd, path) && fails() ? -1 : real(fd, data, size, offset);
+}
 
 int ftruncate64(int fd, off64_t size) {
     REAL("ftruncate64", int, int, off64_t);
@@ -168,6 +189,7 @@ int rename(const char *old, const char *new) {
     REAL("rename", int, const char *, const char *);
     const char *from = inside(old), *to = inside(new);
     if (from && to) point();
+    if (from && to && fails()) return -1;
     int result = real(old, new);
     if (from && to && !result) note('r', 0, from, to, strlen(to));
     return result;

@@ -9,6 +9,7 @@ import pytest
 
 from protocol.head import Version
 from tests.node.scenes import Net, signed_head
+from tests.trust import failing
 from tests.trust.crashes import run_cores
 from tests.trust.parts import Allowance
 from tests.trust.processes import kill_processes
@@ -45,3 +46,8 @@ def test_a_version_that_is_used_twice_is_found_out(tmp_path: Path) -> None:
         said.hear(signed_head(net["anna"], Version(0, 7), state_root=root).signed.to_bytes())
     net.close()
     assert said.twice == ["(0, 7) was used twice"]
+
+
+def test_an_error_of_the_disk_is_named_and_the_node_goes_on(tmp_path: Path) -> None:
+    (found,) = failing.run(Allowance(LONG_SECONDS, 1, tmp_path), most=14)
+    assert (found.is_held, found.values["tried"]) == (True, 14), found.seen

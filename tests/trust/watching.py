@@ -70,6 +70,8 @@ class Recorder:
         self._mark.argtypes = [ctypes.c_char_p]
         self.send: Callable[[], object] = library.watch_send
         """Something leaves the node now: a point at which it may be killed."""
+        self.fail_at: Callable[[int], int] = library.watch_fail_at
+        """Let the disk fail at its n-th use from now on; 0 is never. Returns the uses since the last call."""
         self._place = Path()
 
     def begin(self, place: Path, log: Path, *, with_data: bool = False, kill_at: int = 0, kill_write: int = 0) -> None:

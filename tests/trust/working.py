@@ -134,7 +134,11 @@ class Said:
 
 def goes_on(folder: Path, life: int, said: Said) -> list[str]:
     """Start the nodes again and let them go on; return what is wrong."""
-    market = opened(folder, life)
+    return go_on(opened(folder, life), life, said)
+
+
+def go_on(market: Market, life: int, said: Said) -> list[str]:
+    """Let running nodes meet, publish and deliver what waits, and end them; return what is wrong."""
     net = market.net
 
     def carry(source: str, target: str, item: Item) -> bool:
