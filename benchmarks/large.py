@@ -1,7 +1,7 @@
 """A large hub: the catalogues of a hundred members, replicated into PostgreSQL, and buyers who search them there.
 
 One node has been filled and sends; the other begins empty, has its store in PostgreSQL, and is then asked by buyers,
-with 1, 2 and 4 workers. The texts of a hundred thousand listings come again and again, each time as another article.
+alone and with 1, 2 and 4 workers. The texts of 100,000 listings come again and again, each time as another article.
 """
 
 from __future__ import annotations
@@ -16,9 +16,11 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from functools import partial
 from itertools import cycle, islice
 from pathlib import Path
 from unittest.mock import patch
+from urllib.request import urlopen
 
 from benchmarks.buyers import Served, address, ask, engine_ms
 from benchmarks.crowd import WORLD, charter, free_ports, make
@@ -26,6 +28,7 @@ from benchmarks.hub import SEED, put
 from benchmarks.listings import Generator
 from benchmarks.live import quantile
 from benchmarks.searching import mixes
+from benchmarks.small import bare_replica, bare_rows
 from benchmarks.table import Figure
 from benchmarks.worker import memory_mb, run, say, searchable
 from coopnode import config as configs
@@ -38,12 +41,13 @@ from coopnode.store import Tables, open_store
 from protocol import records
 from protocol.encoding import unpack
 from protocol.limits import MAX_FOUNDERS
-from protocol.records import LISTING, STOCK
+from protocol.records import LISTING, PROFILE, PROFILE_KEY, STOCK
 from tests.postgres import Server
 
 DIFFERENT = 100_000
 CHANGES = 20
-WORKERS, CLIENTS = (1, 2, 4), 4
+CREWS = ((0, 1), (1, 4), (2, 4), (4, 4))
+"""Workers, and buyers who ask at once."""
 
 
 def large(count: int, folder: Path | None = None, *, on_file: bool = False) -> Iterator[Figure]:
@@ -56,7 +60,7 @@ def large(count: int, folder: Path | None = None, *, on_file: bool = False) -> I
             path = Path(shutil.copytree(base / "hub", Path(scratch) / "hub"))
             url = "" if server is None else server.url(path)
             configs.put(path / "config.toml", "store", url)
-            yield from _replicated(base / "sender", path, count)
+            yield from _replicated(base / "sender", path, count, server)
             yield from _disk(path, url, count)
             yield from _asked(path, count, server)
         finally:
@@ -64,7 +68,7 @@ def large(count: int, folder: Path | None = None, *, on_file: bool = False) -> I
                 server.remove()
 
 
-def _replicated(sender: Path, path: Path, count: int) -> Iterator[Figure]:
+def _replicated(sender: Path, path: Path, count: int, server: Server | None) -> Iterator[Figure]:
     core, lock = open_core(Folder(path), WORLD, None)
     core.write(_join, core, (path / "charter").read_bytes(), configs.load(sender / "config.toml").port)
     core.store.close()
@@ -77,9 +81,35 @@ def _replicated(sender: Path, path: Path, count: int) -> Iterator[Figure]:
     finally:
         sending.end()
     params = {"listings": count, "load": round(os.getloadavg()[0], 1)}
-    yield Figure("replicated, verified and searchable", count / got["seconds"], "listings/s", None, "", params)
+    floor = bare_replica(DIFFERENT, bare_rows if server is None else partial(_bare_rows, server))
+    what = f"bare rows + bare tantivy, {DIFFERENT:,} without stock"
+    yield Figure("replicated, verified and searchable", count / got["seconds"], "listings/s", floor, what, params)
     yield Figure("  took", got["seconds"], "s", got["cpu_seconds"], "s of the node's processor time", {})
     yield Figure("  node's peak memory", got["memory_mb"], "MB", None, "", {})
+
+
+def _bare_rows(server: Server, rows: list[tuple[bytes, bytes]]) -> float:
+    """Return the seconds of one durable commit of plain rows in PostgreSQL."""
+    from coopnode.store import address as addresses
+    from coopnode.store import reaching
+
+    line = reaching.reach(addresses.read(server.url(Path("bare"))))
+    line.run("CREATE TABLE plain (key bytea PRIMARY KEY, value bytea)")
+    began = time.perf_counter()
+    line.run("BEGIN")
+    line.put("INSERT INTO plain SELECT * FROM unnest($1::bytea[], $2::bytea[])", rows)
+    line.run("COMMIT")
+    line.close()
+    return time.perf_counter() - began
+
+
+def _wait_for(workers: int, url: str) -> None:
+    """Wait until so many workers answer: one that still reads the stock takes a core, and no question."""
+    while True:
+        with urlopen(f"{url}/metrics") as answer:
+            if b"coopnode_workers %d" % workers in answer.read().splitlines():
+                return
+        time.sleep(0.2)
 
 
 def _disk(path: Path, url: str, count: int) -> Iterator[Figure]:
@@ -94,22 +124,22 @@ def _disk(path: Path, url: str, count: int) -> Iterator[Figure]:
 def _asked(path: Path, count: int, server: Server | None) -> Iterator[Figure]:
     """Yield what buyers wait for, each question asked for the first time, and how soon a change is found."""
     generator, chance = Generator(SEED), random.Random(11)
-    for workers in WORKERS:
+    for workers, clients in CREWS:
         words = [generator.words(1) for _ in range(100)]
         paths = [address(wish) for wishes in mixes(generator, chance, words).values() for wish in wishes]
         chance.shuffle(paths)
-        began = time.perf_counter()
+        began = time.monotonic()
         node = Served([sys.executable, "-m", "benchmarks.large", "hub", str(path)], {"COOPNODE_WORKERS": str(workers)})
         try:
             said = node.said()
-            ready_s, cpu = time.perf_counter() - began, node.cpu_seconds()
-            took, rate, _ = asyncio.run(ask(said["url"], paths, CLIENTS))
+            ready_s, cpu = said["ready_s"] - began, node.cpu_seconds()
+            took, rate, _ = asyncio.run(ask(said["url"], paths, clients))
             cpu_ms = (node.cpu_seconds() - cpu) * 1_000 / len(took)
             memory = _memory_mb(node.process.pid)
             there = 0 if server is None else _memory_mb(server.pid)
         finally:
             node.end()
-        params = {"listings": count, "clients": CLIENTS, "workers": workers, "load": round(os.getloadavg()[0], 1)}
+        params = {"listings": count, "clients": clients, "workers": workers, "load": round(os.getloadavg()[0], 1)}
         bare = engine_ms(path, words)
         yield Figure("a buyer's question: p50", quantile(took, 0.5), "ms", bare, "ms a bare tantivy query", params)
         for share in (0.95, 0.99):
@@ -154,7 +184,9 @@ def fill(base: Path, count: int) -> None:
         skus = [f"A{number:08d}" for number in numbers]
         listings = {records.listing_key(sku): value for sku, value in zip(skus, islice(values, len(skus)), strict=True)}
         stock = {records.stock_key(sku): said[number % 3] for number, sku in enumerate(skus)}
-        core.write(put, core, seller, coop_id, {LISTING: listings, STOCK: stock})
+        shop = {"name": f"Shop {place}", "place": {"lat_e7": place * 100_000, "lon_e7": 0}}  # a kilometre apart
+        profile = {PROFILE_KEY: records.write(PROFILE, PROFILE_KEY, shop)}
+        core.write(put, core, seller, coop_id, {LISTING: listings, STOCK: stock, PROFILE: profile})
     core.store.close()
     lock.release()
 
@@ -184,6 +216,8 @@ async def _serve(node: Node) -> None:
         await asyncio.sleep(0.05)
     await searchable(node)
     core = node.core
+    await asyncio.to_thread(_wait_for, core.config.workers, node.url)
+    ready_s = time.monotonic()
     core.write(core.publisher.override, core.membership)  # nobody else is there to say what it knows
     times = []
     for turn in range(CHANGES):
@@ -196,7 +230,7 @@ async def _serve(node: Node) -> None:
         while not node.follower.search(word, 1, 0).hits:
             await asyncio.sleep(0.002)
         times.append((time.perf_counter() - began) * 1_000)
-    say(url=node.url, memory_mb=memory_mb(), changes_ms=times)
+    say(url=node.url, memory_mb=memory_mb(), changes_ms=times, ready_s=ready_s)
     await asyncio.to_thread(sys.stdin.read)
     raise asyncio.CancelledError
 

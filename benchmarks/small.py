@@ -324,12 +324,8 @@ def bare_json(seconds: float = 1.0) -> float:
     return asyncio.run(measure())
 
 
-def bare_replica(count: int) -> float:
-    """Listings a second of the least that a searchable copy needs: the same rows in SQLite, then in tantivy.
-
-    One process, no network, no check of anything: one durable commit of plain rows, one bare index.
-    """
-    rows = list(Generator(7).listings(count))
+def bare_rows(rows: list[tuple[bytes, bytes]]) -> float:
+    """Return the seconds of one durable commit of plain rows in SQLite."""
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as folder:
         connection = sqlite3.connect(Path(folder) / "bare.db", isolation_level=None)
         connection.execute("PRAGMA journal_mode = WAL")
@@ -341,6 +337,16 @@ def bare_replica(count: int) -> float:
         connection.execute("COMMIT")
         stored = time.perf_counter() - started
         connection.close()
+    return stored
+
+
+def bare_replica(count: int, store: Callable[[list[tuple[bytes, bytes]]], float] = bare_rows) -> float:
+    """Listings a second of the least that a searchable copy needs: the same rows in a database, then in tantivy.
+
+    One process, no network, no check of anything: one durable commit of plain rows, one bare index.
+    """
+    rows = list(Generator(7).listings(count))
+    stored = store(rows)
     decoded = [(key, records.read(LISTING, key, value)) for key, value in rows]
     indexed, _ = bare_engine(decoded, ["a"])
     return 1 / (stored / count + 1 / indexed)

@@ -117,7 +117,7 @@ async def follower(core: Core, count: int) -> None:
                 stored = time.perf_counter() - started
             if stored is not None and node.follower.done_seq >= node.core.store.read(_last):
                 break
-            await asyncio.sleep(0.01)
+            await asyncio.sleep(max(0.01, count / 1e7))  # each look takes the interpreter from the writer
         seconds = time.perf_counter() - started
         links = node.gossiper.linked().values()
         found = node.follower.search("", 1, 0).total
