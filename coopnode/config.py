@@ -157,6 +157,8 @@ def _settled(path: Path) -> Config:
             near = get_close_matches(name.lower(), kinds, 1)
             more = f"Did you mean '{near[0]}'?" if near else f"The settings are: {', '.join(kinds)}."
             raise NodeError(f"{_at(path, name)} is not a setting. {more}")
+        if type(value) is int and value.bit_length() > 64:  # as TOML has it; Python could not even print the longest
+            raise NodeError(f"{_at(path, name)} is far too large.")
         if kinds[name] is tuple and type(value) is list and all(type(one) is str for one in value):
             values[name] = tuple(value)
         elif type(value) is not kinds[name]:

@@ -36,7 +36,7 @@ from coopnode.connectors.numbers import Numbers
 from coopnode.connectors.opening import Source, count_rows, open_source
 from coopnode.connectors.packed import Bundle
 from coopnode.connectors.tables import Table, UnknownColumnsError, UnreadableFile, shown_columns
-from protocol.errors import Refused
+from protocol.errors import LocalError, Refused
 
 __all__ = [
     "FORMATS",
@@ -183,5 +183,9 @@ def _check(article: Article | Counted, rows: Numbers, said_ms: int) -> Article |
         article.records(said_ms)
     except Refused as refused:
         return BadRow(article.row, refused.detail, article.line)
+    except LocalError:  # not our bug for once: NDJSON hands on fields that no rule knows, as they were written
+        return BadRow(
+            article.row, "holds a value that no record can, such as a fraction or a huge number", article.line
+        )
     rows.put(name, article.row)
     return article

@@ -37,7 +37,7 @@ _PRICES = {
     **PRICES,
 }
 _LONGEST_NAME = 200
-_GROUPS = re.compile(r"([^:,|]+):(?:select|radio|color)(?::\d+)?", re.IGNORECASE)
+_GROUPS = re.compile(r"([^:,|]{1,200}+):(?:select|radio|color)(?::\d+)?", re.IGNORECASE)
 _LONG = re.compile(r"\d+[.,]\d{4,6}")
 _PLACE = re.compile(r":\d+$")
 _NO_DATE = ("", "0000-00-00", "0000-00-00 00:00:00")

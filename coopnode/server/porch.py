@@ -1,7 +1,7 @@
 """Where connections wait that a proxy opens for one caller faster than the node should take them.
 
 Never reads anything away, and never holds up a connection of which it cannot tell whose it is. The thing to understand:
-through a proxy all callers stand in one queue, and to set up a connection costs the web server twenty times as much as
+through a proxy all callers stand in one queue, and to set up a connection costs the web server many times as much as
 a glance at its first bytes. So the queue is emptied by glances, and a flood waits here instead of before the others.
 """
 

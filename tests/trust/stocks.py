@@ -221,7 +221,8 @@ def _shop(kind: str, secret: str, honest: Callable[[], Any]) -> Parser:
     feed = settle("shop", _SHOP, kind=kind)
 
     def talk(answer: Callable[[Ask], Answer]) -> str:
-        return _ways(connectors._checked(played(patiently(shops.opened(feed, secret).articles("EUR")), answer), 1))
+        found = played(patiently(shops.opened(feed, secret).articles("EUR")), answer)
+        return _ways(connectors._checked((replace(one, row=1) for one in found), 1))  # a shop's ids are no rows
 
     def recorded() -> list[Case]:
         shop, answers = honest(), []

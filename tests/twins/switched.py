@@ -25,6 +25,17 @@ def _in(path: str, folder: str, *rows: tuple[str, str, str]) -> list[Defence]:
 
 
 DEFENCES: tuple[Defence, ...] = (
+    # ── what takes more than its share ──
+    *_in(
+        "coopnode/rooms/scenarios.py",
+        "node/rooms/test_rooms.py::",
+        ("round(float(value), places)", "round(value, places)", "test_no_formula_rounds_for_ever"),
+    ),
+    *_in(
+        "coopnode/connectors/packed.py",
+        "node/connectors/test_packed.py::",
+        ("part.compress_type not in _BY_BLOCKS", "False", "test_what_cannot_be_unpacked_block_by_block_is_refused"),
+    ),
     # ── data that is not what it seems ──
     *_in(
         "protocol/signing.py",
