@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count, islice, takewhile
 from pathlib import Path
+from typing import NoReturn
 
 from coopnode.connectors import workbook
 from coopnode.connectors.article import BadRow
@@ -26,13 +27,6 @@ from coopnode.connectors.workbook import Ended
 
 MAX_MEMORY_BYTES = 512 * 1024 * 1024
 MAX_TEXT_BYTES = 256 * 1024 * 1024
-_UNREADABLE = "is a spreadsheet that cannot be read: save it anew, or as CSV"
-_TROUBLES: dict[int, str] = {
-    Ended.WHOLE: "is empty: export it again, with a header row and your articles",
-    Ended.PROTECTED: "is protected by a password: save it without one",
-    Ended.TOO_LARGE: "is too large for a spreadsheet: save it as CSV, which may have any size",
-    Ended.NO_ROOM: "cannot be unpacked, since the disk for temporary files is full: free some space, or save it as CSV",
-}
 
 
 @dataclass(frozen=True)
@@ -73,8 +67,20 @@ def open_sheet(path: Path, knows: Knows) -> Sheet:
                 return one
             found = found or one
     if found is None or ended != Ended.WHOLE:
-        raise UnreadableFile(f"{path.name} {_TROUBLES.get(ended, _UNREADABLE)}.")
+        _refuse(path, ended)
     return found
+
+
+def _refuse(path: Path, ended: int) -> NoReturn:
+    if ended == Ended.WHOLE:
+        raise UnreadableFile(f"{path.name} is empty: export it again, with a header row and your articles.")
+    if ended == Ended.PROTECTED:
+        raise UnreadableFile(f"{path.name} is protected by a password: save it without one.")
+    if ended == Ended.TOO_LARGE:
+        raise UnreadableFile(f"{path.name} is too large for a spreadsheet: save it as CSV, which may have any size.")
+    if ended == Ended.NO_ROOM:
+        raise UnreadableFile(f"{path.name} cannot be unpacked: free some space for temporary files.")
+    raise UnreadableFile(f"{path.name} is a spreadsheet that cannot be read: save it anew, or as CSV.")
 
 
 def _write_out(path: Path, folder: Path) -> int:

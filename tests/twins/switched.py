@@ -212,12 +212,12 @@ DEFENCES: tuple[Defence, ...] = (
         "coopnode/pictures.py",
         "node/test_pictures.py::",
         (
-            '            if opened.width * opened.height > MOST_PIXELS.get(opened.format or "", 0):',
+            '            if opened.width * opened.height > MOST_PIXELS.get(kind or "", 0):',
             "            if False:",
             "test_a_small_file_cannot_fill_the_memory",
         ),
         (
-            '            if opened.format == "JPEG" and data.count(_SCAN) > MOST_SCANS:',
+            '            if kind == "JPEG" and data.count(_SCAN) > MOST_SCANS:',
             "            if False:",
             "test_a_picture_that_is_drawn_over_and_over_is_refused",
         ),
@@ -355,8 +355,8 @@ DEFENCES: tuple[Defence, ...] = (
         "coopnode/server/listening.py",
         "node/server/test_listening.py::",
         (
-            "            if self.lets_in(address[0]):",
-            "            if True:",
+            "            if not self.lets_in(address[0]):",
+            "            if False:",
             "test_who_may_not_come_in_is_gone_before_anything_is_read",
         ),
     ),
