@@ -157,7 +157,7 @@ def _settled(path: Path) -> Config:
             near = get_close_matches(name.lower(), kinds, 1)
             more = f"Did you mean '{near[0]}'?" if near else f"The settings are: {', '.join(kinds)}."
             raise NodeError(f"{_at(path, name)} is not a setting. {more}")
-        if type(value) is int and value.bit_length() > 64:  # as TOML has it; Python could not even print the longest
+        if _is_huge(value):
             raise NodeError(f"{_at(path, name)} is far too large.")
         if kinds[name] is tuple and type(value) is list and all(type(one) is str for one in value):
             values[name] = tuple(value)
@@ -166,6 +166,13 @@ def _settled(path: Path) -> Config:
             raise NodeError(f"{_at(path, name)} must be {_KIND_WORDS[kinds[name]]}{shown}.")
     config = replace(Config(), **values)
     return replace(config, public_url=config.public_url.strip())
+
+
+def _is_huge(value: Any) -> bool:
+    """Whether there is a number in it beyond TOML's 64 bits: Python could not even print the longest."""
+    if isinstance(value, (list, dict)):
+        return any(map(_is_huge, value.values() if isinstance(value, dict) else value))
+    return isinstance(value, int) and value.bit_length() > 64
 
 
 def _check(path: Path, config: Config) -> None:

@@ -25,12 +25,12 @@ def store() -> None:
 
 
 @store.command()
-@click.argument("places", nargs=-1, required=True, metavar="[FROM] TO")
+@click.argument("to", nargs=-1, required=True, metavar="[FROM] TO")
 @click.option("--replace", is_flag=True, help="Throw away what a node has left there before.")
 @json_option
 @shows_example("coopnode store migrate postgresql://coopnode@db.example/hub", "coopnode store migrate postgres sqlite")
 @pass_state
-def migrate(state: State, *, places: tuple[str, ...], replace: bool, as_json: bool) -> None:
+def migrate(state: State, *, to: tuple[str, ...], replace: bool, as_json: bool) -> None:
     """Copy the whole database to TO, check it there, and use it from then on.
 
     TO is an address that begins with postgresql://, `postgres` for the database that PGDATABASE, PGHOST and PGUSER
@@ -41,15 +41,16 @@ def migrate(state: State, *, places: tuple[str, ...], replace: bool, as_json: bo
     """
     from coopnode import config as configs
 
-    folder, to = state.folder, _setting(places[-1])
+    *sources, target = to
+    folder, setting = state.folder, _setting(target)
     folder.check_exists()
     kind = SERVER if configs.load(folder.config).store else FILE
-    if places[:-1] not in ((), (kind,)):
+    if sources not in ([], [kind]):
         raise BadInput(f"The database of this node is in {kind}: say that as FROM, or only where to.")
     if Running.find(folder) is not None:
         raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
     with folder.lock():
-        rows, aside = move_store(folder, to, replace=replace)
+        rows, aside = move_store(folder, setting, replace=replace)
     if as_json:
         show.as_json({"rows": rows, "before": None if aside is None else str(aside)})
         return
