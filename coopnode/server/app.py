@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import logging
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 
 import aiohttp
@@ -20,7 +20,6 @@ from aiohttp.typedefs import Middleware
 
 from coopnode import highwater, spare
 from coopnode.catalog.shelf import Memory
-from coopnode.config import networks
 from coopnode.core import Core
 from coopnode.hosting.keeper import Keeper
 from coopnode.node import Node
@@ -32,7 +31,6 @@ from coopnode.server import (
     envelope,
     hosted,
     kept,
-    limiting,
     lists,
     pictures,
     post,
@@ -45,14 +43,13 @@ from coopnode.server import (
     streams,
     verifier,
 )
-from coopnode.server.connections import CONNECTIONS, IDLE_SECONDS, Connections
+from coopnode.server.connections import watched_runner
 from coopnode.server.control import Control
 from coopnode.server.crew import Crew
 from coopnode.server.ending import FINISH_SECONDS, Ending, last_answer, let_go
 from coopnode.server.errands import Errands
 from coopnode.server.listening import Door
 from coopnode.server.pages import site
-from coopnode.server.porch import Porch
 from coopnode.server.readiness import READINESS, Readiness
 from coopnode.server.reminding import keep_reminding
 from coopnode.server.till import Till
@@ -66,8 +63,6 @@ from protocol.session import Role
 log = logging.getLogger(__name__)
 ERRANDS = web.AppKey("errands", Errands)
 PULSE = web.AppKey("pulse", Pulse)
-MAX_LINE_BYTES = 128 * 1024
-"""Of a request line: long enough that who writes too much is told so in words."""
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
@@ -128,28 +123,7 @@ def make_runner(
     node: Node, crew: Crew | None = None, keeper: Keeper | None = None, *, finish_s: float = 2
 ) -> web.AppRunner:
     """Return what runs the public application. At its end answers under way have *finish_s* to get to theirs."""
-    made, connections = make_app(node, crew, keeper), Connections(node.core.world)
-    made.middlewares.insert(0, connections.noting())
-    connections.proxies = made[limiting.PROXIES] = networks(node.core.config.trusted_proxies)
-    connections.a_minute = node.core.config.requests_a_minute
-    made[CONNECTIONS] = connections
-    runner = web.AppRunner(
-        made,
-        access_log=None,
-        shutdown_timeout=finish_s,
-        max_line_size=MAX_LINE_BYTES,
-        keepalive_timeout=IDLE_SECONDS,
-        auto_decompress=False,  # it would unpack even what is refused
-    )
-
-    async def look(_: web.Application) -> AsyncIterator[None]:
-        looking = asyncio.create_task(connections.keep_looking(lambda: runner.server), name="connections")
-        yield
-        looking.cancel()
-        await asyncio.gather(looking, return_exceptions=True)
-
-    made.cleanup_ctx.append(look)
-    return runner
+    return watched_runner(make_app(node, crew, keeper), node.core.config, node.core.world, finish_s)
 
 
 async def serve(core: Core, *, on_ready: Callable[[Node], None] | None = None) -> Door | None:
@@ -164,14 +138,11 @@ async def serve(core: Core, *, on_ready: Callable[[Node], None] | None = None) -
     crew, keeper = Crew(node), Keeper(core.folder, core.world)
     runner = make_runner(node, crew, keeper, finish_s=FINISH_SECONDS)
     await runner.setup()
-    assert runner.server is not None
-    porch = Porch(runner.server, runner.app[limiting.PROXIES], core.config.requests_a_minute)
-    door = Door(runner, runner.app[CONNECTIONS].lets_in, porch)
-    runner.app[CONNECTIONS].turn_away = door.turn_away
+    door = Door(runner)
     control = Control(node, ending, runner.app[ERRANDS], keeper, runner.app[PULSE])
     aside: list[asyncio.Task[None]] = []
     try:
-        url = await door.open(core)
+        url = await door.open_as_before(core)
         await node.start(url)
         crew.start()
         await control.start(core.folder)

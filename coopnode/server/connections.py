@@ -13,18 +13,21 @@ from __future__ import annotations
 import asyncio
 import resource
 from collections import OrderedDict, defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
+from coopnode.config import Config, networks
 from coopnode.server.envelope import Handler
-from coopnode.server.limiting import MOST_CALLERS, Networks, is_near, network, speaks_for_others
+from coopnode.server.limiting import MOST_CALLERS, PROXIES, Networks, is_near, network, speaks_for_others
 from coopnode.world import World
 from protocol.quota import Bucket
 
+MAX_LINE_BYTES = 128 * 1024
+"""Of a request line: long enough that who writes too much is told so in words."""
 IDLE_SECONDS = 75
 """For the next request, and for the whole head of the first. Longer than proxies keep a connection that they reuse."""
 PATIENCE_MS = 30_000
@@ -189,6 +192,31 @@ class Connections:
 
 
 CONNECTIONS = web.AppKey("connections", Connections)
+
+
+def watched_runner(app: web.Application, config: Config, world: World, finish_s: float) -> web.AppRunner:
+    """Return what runs *app* on a port that anybody reaches. At its end answers under way have *finish_s*."""
+    connections = app[CONNECTIONS] = Connections(world)
+    app.middlewares.insert(0, connections.noting())
+    connections.proxies = app[PROXIES] = networks(config.trusted_proxies)
+    connections.a_minute = config.requests_a_minute
+    runner = web.AppRunner(
+        app,
+        access_log=None,
+        shutdown_timeout=finish_s,
+        max_line_size=MAX_LINE_BYTES,
+        keepalive_timeout=IDLE_SECONDS,
+        auto_decompress=False,  # it would unpack even what is refused
+    )
+
+    async def look(_: web.Application) -> AsyncIterator[None]:
+        looking = asyncio.create_task(connections.keep_looking(lambda: runner.server), name="connections")
+        yield
+        looking.cancel()
+        await asyncio.gather(looking, return_exceptions=True)
+
+    app.cleanup_ctx.append(look)
+    return runner
 
 
 @lru_cache(maxsize=MOST_CALLERS)

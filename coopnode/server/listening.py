@@ -12,12 +12,14 @@ import os
 import socket
 import sys
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 
 from aiohttp import web
 
 from coopnode.core import Core
 from coopnode.errors import NodeError
 from coopnode.server import sieve
+from coopnode.server.connections import CONNECTIONS
 from coopnode.server.porch import Porch
 
 LAST_PORT = "last_port"
@@ -69,30 +71,41 @@ class Guarded(socket.socket):
 
 
 class Door:
-    """The listening sockets of one node's public port."""
+    """The listening sockets of the public port of a node, or of a worker on another machine."""
 
-    def __init__(self, runner: web.AppRunner, lets_in: LetsIn, porch: Porch) -> None:
-        self._porch = porch
+    def __init__(self, runner: web.AppRunner) -> None:
+        """*runner* comes from `watched_runner`, and has been set up."""
+        assert runner.server is not None
+        connections = runner.app[CONNECTIONS]
+        connections.turn_away = self.turn_away
+        self._porch = Porch(runner.server, connections.proxies, connections.a_minute)
         self._runner = runner
-        self._lets_in = lets_in
+        self._lets_in = connections.lets_in
         self._held: list[socket.socket] = []
         self._taken: list[socket.socket] = []
         """The same sockets, as the runner has them."""
 
-    async def open(self, core: Core) -> str:
-        """Let callers in, and return the URL. Raises NodeError where the port cannot be had.
+    async def open_as_before(self, core: Core) -> str:
+        """Do what `open` does, as the settings of a node say.
 
-        Where the settings leave the port open, it is the one of the last time if it is still free: members that restart
-        at the same time would lose each other if each came back at a new address.
+        Where they leave the port open, it is the one of the last time if it is still free: members that restart at the
+        same time would lose each other if each came back at a new address.
         """
-        given = _given(core.config.host, core.config.port)
-        if not given and core.config.port == 0:
-            last = core.store.read(lambda tables: tables.meta.get_int(LAST_PORT))
-            try:
-                given = [_bind(core.config.host, last)]  # 0 the first time: any
-            except NodeError:
-                given = [_bind(core.config.host, 0)]
-        for one in given or [_bind(core.config.host, core.config.port)]:
+        last = core.store.read(lambda tables: tables.meta.get_int(LAST_PORT))
+        url = await self.open(core.config.host, core.config.port, preferred=last)
+        core.store.write(lambda tables: tables.meta.set_int(LAST_PORT, self._runner.addresses[0][1]))
+        return url
+
+    async def open(self, host: str, port: int, *, preferred: int = 0) -> str:
+        """Let callers in, and return the URL. Port 0 is the *preferred* one if that is free, else any.
+
+        Raises NodeError where the port cannot be had.
+        """
+        given = _given(host, port)
+        if not given and port == 0:
+            with suppress(NodeError):
+                given = [_bind(host, preferred)]
+        for one in given or [_bind(host, port)]:
             self._held.append(one.dup())  # the runner closes its own
             guarded = Guarded(one.family, one.type, one.proto, fileno=one.detach())
             guarded.lets_in, guarded.porch = self._lets_in, self._porch
@@ -102,7 +115,6 @@ class Door:
             sieve.turn_away(guarded, ())  # the process before this one may have left somebody there
             await web.SockSite(self._runner, guarded, backlog=WAITING).start()
         address = self._runner.addresses[0]
-        core.store.write(lambda tables: tables.meta.set_int(LAST_PORT, address[1]))
         shown = f"[{address[0]}]" if ":" in str(address[0]) else address[0]
         return f"http://{shown}:{address[1]}"
 
@@ -175,7 +187,7 @@ def _bind(host: str, port: int) -> socket.socket:
         if error.errno == errno.EADDRINUSE:
             raise NodeError(
                 f"Port {port} on {host} is in use by another program. Stop that one, or choose another port: "
-                "`coopnode run --port 8421`, or 'port' in the settings."
+                "`--port 8421`, or 'port' in the settings."
             ) from error
         if error.errno == errno.EACCES:
             raise NodeError(f"Port {port} needs rights that this user does not have. Use a port above 1023.") from error

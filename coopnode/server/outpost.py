@@ -24,19 +24,21 @@ from aiohttp.typedefs import Middleware
 from coopnode.catalog.index import DamagedIndexError
 from coopnode.catalog.shelf import Memory
 from coopnode.catalog.trailing import News, Trail
-from coopnode.config import Config, networks
+from coopnode.config import Config
 from coopnode.core import Core
 from coopnode.errors import NodeError
 from coopnode.folder import Folder
 from coopnode.keystore import Keys
 from coopnode.node import Node
-from coopnode.server import api, envelope, kept, limiting, products
+from coopnode.server import api, envelope, kept, products
+from coopnode.server.connections import watched_runner
 from coopnode.server.crew import INTRODUCTION, PASSED_ON
+from coopnode.server.ending import FINISH_SECONDS
 from coopnode.server.envelope import Handler
 from coopnode.server.handing import Road
+from coopnode.server.listening import Door
 from coopnode.server.pages import market
 from coopnode.server.turns import lanes, leave_lane, turns
-from coopnode.server.worker import MAX_LINE_BYTES
 from coopnode.store import DiskError, StoreError, Tables
 from coopnode.store.hub import HubWindow, check_version, open_window
 from coopnode.world import World
@@ -142,7 +144,6 @@ def make_app(outpost: Outpost) -> web.Application:
     wrapping: list[Middleware] = [lanes(), envelope.speak, envelope.limits(node), envelope.problems, _sharing(outpost)]
     wrapping += [envelope.address, envelope.finish, kept.give_again(node, kept.Kept()), turns(node)]
     app = web.Application(middlewares=wrapping)
-    app[limiting.PROXIES] = networks(node.core.config.trusted_proxies)
     app.on_response_prepare.append(envelope.mark)
     app.on_response_prepare.append(leave_lane)
     app.cleanup_ctx.append(outpost.road.keep_open)
@@ -156,24 +157,16 @@ async def serve(folder: Folder, config: Config, node_url: str, on_ready: Callabl
     """Run a worker until it is told to stop. Raises NodeError and StoreError where it cannot go on."""
     gc.set_threshold(20_000, 20, 50)
     outpost = await asyncio.to_thread(Outpost, folder, config, node_url)
-    runner = web.AppRunner(
-        make_app(outpost),
-        access_log=None,
-        shutdown_timeout=10,
-        max_line_size=MAX_LINE_BYTES,
-        auto_decompress=False,  # a body goes on as it came
-    )
+    runner = watched_runner(make_app(outpost), config, outpost.node.core.world, FINISH_SECONDS)
+    await runner.setup()
+    door = Door(runner)
     try:
         await outpost.start()
-        await runner.setup()
-        try:
-            await web.TCPSite(runner, config.host, config.port).start()
-        except OSError as error:
-            raise NodeError(f"This worker cannot listen on {config.host}:{config.port}: {error.strerror}.") from error
+        url = await door.open(config.host, config.port)
         following = asyncio.create_task(outpost.follow(), name="follow")
         for number in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(number, following.cancel)
-        on_ready("http://{}:{}".format(*runner.addresses[0]))
+        on_ready(url)
         try:
             await asyncio.wait([following])
         finally:
@@ -181,6 +174,7 @@ async def serve(folder: Folder, config: Config, node_url: str, on_ready: Callabl
         if not following.cancelled():
             following.result()
     finally:
+        await door.close(keep=False)
         await runner.cleanup()
         await outpost.stop()
 

@@ -25,6 +25,7 @@ from coopnode.folder import Folder
 from coopnode.keystore import Keys
 from coopnode.node import Node
 from coopnode.server import api, envelope, products, telling
+from coopnode.server.connections import MAX_LINE_BYTES
 from coopnode.server.envelope import Handler
 from coopnode.server.pages import market
 from coopnode.server.pages.filling import AGES
@@ -32,7 +33,6 @@ from coopnode.store import open_store
 from coopnode.world import World
 
 log = logging.getLogger(__name__)
-MAX_LINE_BYTES = 128 * 1024
 
 
 def make_node(begin: dict[str, Any]) -> Node:

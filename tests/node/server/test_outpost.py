@@ -17,6 +17,7 @@ from coopnode import desk
 from coopnode.config import Config
 from coopnode.errors import NodeError
 from coopnode.folder import Folder
+from coopnode.server import connections
 from coopnode.server.crew import INTRODUCTION
 from coopnode.store import StoreError, database
 from tests import postgres
@@ -120,3 +121,20 @@ async def test_a_worker_says_what_it_lacks(tmp_path: Path, anna: Shop) -> None:
     newer = "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES ('coopnode', 'm999', '2099')"
     anna.core.store.write(lambda tables: tables.connection.execute(newer))
     assert "of a newer version of coopnode than this one" in lacks(store)
+
+
+async def test_a_worker_guards_its_port_as_a_node_does(
+    tmp_path: Path, anna: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with running(anna):
+        await until(lambda: bool(anna.core.store.read(lambda tables: tables.meta.get(INTRODUCTION))))
+    monkeypatch.setattr(connections, "LOOK_SECONDS", 0.01)
+    monkeypatch.setattr(connections.Connections.__init__, "__defaults__", (1, 1))
+    async with worker(tmp_path / "far", anna.core.config.store) as url, asyncio.timeout(20):
+        lines = [await asyncio.open_connection(*url.removeprefix("http://").split(":")) for _ in range(2)]
+        ends = [asyncio.create_task(reader.read()) for reader, _ in lines]
+        ended, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+        assert len(ended) == 1, "one connection too many"
+        for _, writer in lines:
+            writer.close()
+        await asyncio.gather(*ends, return_exceptions=True)
