@@ -14,7 +14,8 @@ from __future__ import annotations
 import asyncio
 import logging
 from array import array
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cache
 from itertools import chain, repeat
@@ -25,6 +26,7 @@ from coopnode.catalog.index import DamagedIndexError, Found, SearchIndex
 from coopnode.catalog.listed import lot_of
 from coopnode.catalog.stockroom import Stockroom
 from coopnode.store import Store, Tables
+from coopnode.store.sweeping import Swept
 from coopnode.store.tries import Changed
 from protocol import records
 from protocol.chunks import Chunk
@@ -45,6 +47,11 @@ COMMIT_SHARE = 0.25
 SETTLE_SECONDS = (5.0, 30.0)
 """When, after the last commit, to look for what the engine has merged in the background: until then searches hold the
 old files open, as memory and as disk. The last of these also bounds how far the mark on the disk may lie behind."""
+AT_ONCE = {LISTING: 500, STOCK: 8_000}
+"""Records that are read anew in one step: others who write wait some 20 ms for it."""
+Steps = Iterator[None]
+"""Work that is done as it is iterated, and that other jobs may come between."""
+_DONE = object()
 Rows = Iterable[tuple[bytes, bytes]]
 OnWriter = Callable[..., Awaitable[Any]]
 """Runs a function on the writer's thread, after what was handed to it before."""
@@ -66,7 +73,13 @@ class Follower:
         """Listings that are no listings at all: not indexed."""
         self._fed: dict[Stream, set[int]] = {}
         self._walks: dict[Stream, int] = {}
+        self._changes = Counter[Stream]()
+        """How often listings have changed: what one change has put in between, a rebuilding must not add again."""
+        self._swept_seq: dict[Stream, int] = {}
+        """Up to which change a rebuilding has seen a stream: what that brings may be in the index before it is fed."""
         self._seq = self._done = self.index.mark
+        self._whole_seq: int | None = self.index.mark
+        """While something is missing that later changes have overtaken: up to which change all is in the index."""
         self._knows_sellers = False
         """Whether stock and places, which are in memory alone, have been read since the start."""
         self._commit_seconds = 0.0
@@ -152,7 +165,7 @@ class Follower:
             self.index.close()
         self.index = SearchIndex(self._path)
         self._fed.clear()
-        self._seq = self._done = self.index.mark
+        self._seq = self._done = self._whole_seq = self.index.mark
         self._is_broken = False
 
     async def _rest(self) -> None:
@@ -169,7 +182,7 @@ class Follower:
 
     def _later(self, job: Callable[..., None], *args: object) -> None:
         assert self._on_writer is not None
-        future: asyncio.Future[None] = asyncio.ensure_future(self._on_writer(job, *args))
+        future: asyncio.Future[None] = asyncio.ensure_future(self._on_writer(self._try, job, *args))
         self._jobs.add(future)
         future.add_done_callback(self._job_done)
 
@@ -181,41 +194,46 @@ class Follower:
             self._dirty.set()
 
     async def catch_up(self) -> None:
-        """Index anew every stream that has changed since the index's mark, a chunk at a time."""
+        """Index anew every stream that has changed since the index's mark, and read the stock; others write between."""
         assert self._on_writer is not None
-        await self._on_writer(self._go_back)
-        behind = await self._on_writer(self._store.read, _changed_since, self.index.mark)
-        for stream, seq in behind:
-            for job in self.rebuilding(stream):
-                await self._on_writer(job)
-            self._seq = max(self._seq, seq)
-        if behind:
-            await self._on_writer(self._commit)
-        for stream in await self._on_writer(self._store.read, public_streams):
-            for job in self._looking_at(stream):
-                await self._on_writer(job)
-        self._knows_sellers = True
+        steps = self._catching_up()
+        while await self._on_writer(next, steps, _DONE) is not _DONE:
+            pass
 
     # ── on the writer's thread ────────────────────────────────────────────────────────────────────
 
     def catch_up_now(self) -> None:
         """Do the same at once: for commands that work on the data folder without a node."""
+        finish(self._catching_up())
+
+    def _try(self, job: Callable[..., None], *args: object) -> None:
+        try:
+            job(*args)
+        except BaseException:
+            self._is_broken = True  # before the next job, which may be a commit
+            raise
+
+    def _catching_up(self) -> Steps:
         self._go_back()
         for stream, seq in self._store.read(_changed_since, self.index.mark):
-            for job in self.rebuilding(stream):
-                job()
-            self._seq = max(self._seq, seq)
+            yield from self._rebuilding(stream)
+            self._seq, self._whole_seq = max(self._seq, seq), seq
+        self._whole_seq = None
         self._commit()
+        yield from self._reading_sellers()
+
+    def _reading_sellers(self) -> Steps:
+        """Read what everybody has in stock, and where everybody is."""
         for stream in self._store.read(public_streams):
-            for job in self._looking_at(stream):
-                job()
+            self._change_seller(stream, None, True)
+            yield from self._reading_stock(stream)
         self._knows_sellers = True
 
     def _go_back(self) -> None:
         """Where the store was put back behind the index, let all be indexed anew. Until then the old is searched."""
         if self.index.mark > self._store.read(_last_change):
             self.index.commit(0)
-            self._seq = self._done = 0
+            self._seq = self._done = self._whole_seq = 0
 
     def put_ahead(self, stream: Stream, chunks: Iterable[tuple[int, Chunk]]) -> None:
         """Index listings that have been verified but are not yet part of a state: (chunk id, chunk)."""
@@ -237,23 +255,28 @@ class Follower:
             self._fed[stream] = set()
         return self._fed[stream]
 
-    def rebuilding(self, stream: Stream) -> Iterable[Callable[[], None]]:
-        """Return the jobs that index all listings of a stream anew."""
+    def _rebuilding(self, stream: Stream) -> Steps:
+        """Index all listings of a stream anew."""
         if stream.number != STREAM_PUBLIC:
             return
-        yield lambda: self.index.remove_member(stream.member_id)
-        for prefix in self._store.read(_prefixes, stream, LISTING):
-            yield lambda prefix=prefix: self._put(  # type: ignore[misc]
-                stream, self._store.read(_rows_under, stream, LISTING, prefix), fresh=True
-            )
+        self.index.remove_member(stream.member_id)
+        self._fed.pop(stream, None)
+        changes = self._changes[stream]
+        for rows in self._swept(stream, LISTING):
+            self._swept_seq[stream] = self._store.read(_last_change)
+            self._put(stream, rows, fresh=self._changes[stream] == changes)
+            yield
 
-    def _looking_at(self, stream: Stream) -> Iterable[Callable[[], None]]:
-        """Return the jobs that read what a member has in stock, and where it is."""
-        yield lambda: self._change_seller(stream, None, True)
-        for prefix in self._store.read(_prefixes, stream, STOCK):
-            yield lambda prefix=prefix: self._put_stock(  # type: ignore[misc]
-                stream, self._store.read(_rows_under, stream, STOCK, prefix)
-            )
+    def _reading_stock(self, stream: Stream) -> Steps:
+        for rows in self._swept(stream, STOCK):
+            self._put_stock(stream, rows)
+            yield
+
+    def _swept(self, stream: Stream, collection: str) -> Iterator[Rows]:
+        start: str | None = ""
+        while start is not None:
+            found, start = self._store.read(_sweep, stream, collection, start)
+            yield found.items()
 
     def _change_seller(self, stream: Stream, stock: Changed | None, moved: bool) -> None:
         """Follow what is not in the index: quantities, and the place."""
@@ -268,8 +291,7 @@ class Follower:
         chunks = [self._store.read(_chunk_records, one) for one in (*stock.fresh_chunks, *stock.replaced_chunks)]
         if stock.gone or None in chunks:
             self.stock.remove_member(stream.member_id)
-            for job in self._looking_at(stream):
-                job()
+            finish(self._reading_stock(stream))
             return
         self.stock.remove(stream.member_id, stock.removed)
         for rows in (*chunks, stock.put):
@@ -289,15 +311,16 @@ class Follower:
             if changed.removed:
                 self.index.remove(stream.member_id, changed.removed)
             unfed = [one for one in (*changed.fresh_chunks, *changed.replaced_chunks) if one not in fed]
+            is_new = not fed and not changed.replaced_chunks and seq > self._swept_seq.get(stream, 0)
+            self._changes[stream] += changed != Changed()
             if (
                 not changed.gone
-                and self._put_chunks(stream, unfed, fresh=not fed and not changed.replaced_chunks)
+                and self._put_chunks(stream, unfed, fresh=is_new)
                 and self._put_rewritten(stream, changed.rewritten)
             ):
                 self._put(stream, changed.put.items(), fresh=False)
             else:
-                for job in self.rebuilding(stream):
-                    job()
+                finish(self._rebuilding(stream))
         self._seq = max(self._seq, seq)
         if idle and not fed and changed == Changed():
             # New quantities, which nobody searches for: a commit for the mark alone would hold up the writer.
@@ -337,7 +360,8 @@ class Follower:
     def _commit(self) -> None:
         self._dirty.clear()
         if self._seq > self.index.mark:
-            self.index.commit(self._seq)
+            whole_seq = self._seq if self._whole_seq is None else self._whole_seq
+            self.index.commit(self.index.mark if self._is_broken else whole_seq)
         self._done = self._seq
 
     def _settle(self) -> None:
@@ -347,6 +371,16 @@ class Follower:
             self._commit()
         else:
             self.index.refresh()
+
+
+def finish(steps: Steps) -> None:
+    """Take all steps at once."""
+    for _ in steps:
+        pass
+
+
+def _sweep(tables: Tables, stream: Stream, collection: str, start: str) -> Swept:
+    return tables.catalogue.sweep(stream, collection, start, AT_ONCE[collection])
 
 
 def _changed_since(tables: Tables, seq: int) -> list[tuple[Stream, int]]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coopnode.catalog.follower import Follower, public_streams
+from coopnode.catalog.follower import Follower, finish
 from coopnode.store import Store
 from coopnode.store.tries import Changed
 from protocol.head import Stream
@@ -23,10 +23,7 @@ class Watcher(Follower):
 
     def read_sellers(self) -> None:
         """Read what everybody has in stock, and where everybody is."""
-        for stream in self._store.read(public_streams):
-            for job in self._looking_at(stream):
-                job()
-        self._knows_sellers = True
+        finish(self._reading_sellers())
 
     def hear(self, stream: Stream, stock: Changed | None, *, moved: bool) -> None:
         """Take over a change: of what is in stock, and of the member's own profile."""

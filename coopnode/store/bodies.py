@@ -14,6 +14,8 @@ from protocol.limits import MAX_CHUNK_BYTES, MIB
 
 CACHED_BYTES = 48 * MIB
 """Some 300 chunks: a catalogue of 100,000 listings stays at hand whole."""
+_RECORD_BYTES = 120
+"""What Python takes for a record beside its bytes: three times as much as one of stock has."""
 
 
 class Bodies:
@@ -43,10 +45,8 @@ class Bodies:
         """Unpack a body, remember it, and return it."""
         if not packed:
             return {}
-        raw = inflate(packed, 2 * MAX_CHUNK_BYTES)
-        flat = unpack(raw)
-        body = dict(zip(flat[::2], flat[1::2], strict=True))
-        self.put(chunk_id, body, 2 * len(raw))
+        body, size = unpacked(packed)
+        self.put(chunk_id, body, size)
         return body
 
     def put(self, chunk_id: int, body: dict[bytes, bytes], size: int) -> None:
@@ -60,8 +60,23 @@ class Bodies:
                 _, (_, gone) = self._bodies.popitem(last=False)
                 self._bytes -= gone
 
+    def forget(self, chunk_id: int) -> None:
+        """Let go of the body of a chunk that is gone: else the smallest shop would fill all the room in time."""
+        with self._lock:
+            self._bytes -= self._bodies.pop(chunk_id, (None, 0))[1]
+
     def clear(self) -> None:
         """Forget all: after a rollback an id may come to stand for something else."""
         with self._lock:
             self._bodies.clear()
             self._bytes = 0
+
+
+def unpacked(packed: bytes | None) -> tuple[dict[bytes, bytes], int]:
+    """Return the records of a body, and about how many bytes of memory they take."""
+    if not packed:
+        return {}, 0
+    raw = inflate(packed, 2 * MAX_CHUNK_BYTES)
+    flat = unpack(raw)
+    body = dict(zip(flat[::2], flat[1::2], strict=True))
+    return body, len(raw) + _RECORD_BYTES * len(body)

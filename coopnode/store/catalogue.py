@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from coopnode.store.ahead import Ahead
 from coopnode.store.bodies import Bodies
+from coopnode.store.sweeping import Swept, sweep
 from coopnode.store.tries import Changed, Tries
 from protocol import records, trie
 from protocol.chunks import Ops
@@ -138,6 +139,13 @@ class Catalogue:
         if held is None or collection not in held.collections:
             return []
         return self._tries.records_under(held.collections[collection].collection_id, prefix)
+
+    def sweep(self, stream: Stream, collection: str, start: str, enough: int) -> Swept:
+        """Return about *enough* records of a complete state from the place *start* on; the first place is ""."""
+        held = self.held(stream)
+        if held is None or held.head is None or collection not in held.collections:
+            return Swept({}, None)
+        return sweep(self._db, held.collections[collection].collection_id, start, enough)
 
     def outline(self, held: Held, collection: str) -> dict[str, tuple[int, int]]:
         """Return a collection's chunks by their prefixes: the id of each, and how many changes lie beside it."""

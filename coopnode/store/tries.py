@@ -422,6 +422,7 @@ class Tries:
         self._db.execute("DELETE FROM chunk WHERE id = ?", (chunk_id,))
         self._db.execute("DELETE FROM chunk_entries WHERE chunk_id = ?", (chunk_id,))
         self._db.execute("DELETE FROM chunk_body WHERE chunk_id = ?", (chunk_id,))
+        self._bodies.forget(chunk_id)
 
     def _delete_staged(self, collection_id: int, prefix: str) -> None:
         rows = self._db.execute(
