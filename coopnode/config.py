@@ -252,6 +252,8 @@ def _read(path: Path) -> dict[str, Any]:
             f"The settings in {path} cannot be read: a letter in line {line} is not UTF-8. Let your editor save the "
             "file as UTF-8."
         ) from error
+    except RecursionError as error:
+        raise NodeError(f"The settings in {path} cannot be read: too many brackets lie within each other.") from error
     except ValueError as error:
         why = str(error).replace("Cannot overwrite a value", "one of them stands there twice")
         place = re.search(r"at line ([0-9]+)", why)

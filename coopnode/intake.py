@@ -164,7 +164,7 @@ def _beside(path: Path) -> Mapping[str, str]:
         said = tomllib.loads(path.read_text("utf-8"))
     except FileNotFoundError:
         return {}
-    except (OSError, ValueError) as error:
+    except (OSError, ValueError, RecursionError) as error:
         raise BadInput(f"{path.name} cannot be read: {error}.") from error
     chosen = {" ".join(str(column).split()).casefold(): str(field) for column, field in said.items()}
     try:

@@ -111,7 +111,8 @@ def explains_itself(table: Table) -> bool:
 
 def _open(path: Path, known: Known) -> Source:
     def knows(columns: frozenset[str]) -> bool:
-        return known(columns) is not None or any(one.recognises(columns) for one in _tables())
+        # With the wrong delimiter each row is one column, and no format has so few.
+        return known(columns) is not None or (len(columns) > 1 and any(one.recognises(columns) for one in _tables()))
 
     return open_source(path, knows)
 

@@ -36,6 +36,8 @@ from coopnode.shopping.phrasebook import (
 )
 from coopnode.shopping.rows import Entry
 
+MAX_LINES = 1_000
+"""Of a text that is read, and things in it."""
 _MARK = re.compile(
     r"\s*(?:[-*+\u2013\u2014]\s+|-(?=[^\W_])|[•‣◦▪●·○■□☐◻⬜]\s*|\[ ?\]\s*|[0-9]{1,3}[.)]\s+(?=\S)"
     r"|[\u2600-\u27bf\U0001f300-\U0001faff]\ufe0f?\s+)"
@@ -101,6 +103,8 @@ class _Marked:
         """What is left of the things without the talk between them."""
         if len(self.things) == 1:
             return [] if self.is_talk else [self.text]
+        if len(self.things) > MAX_LINES:
+            return self.things[: MAX_LINES + 1]  # too many, whatever they say
         things = (unmarked(thing) for thing in self.things if not _is_condition(thing))
         return [thing for thing in things if not is_talk(thing)]
 

@@ -22,7 +22,7 @@ from coopnode.shopping.phrasebook import ENDINGS
 from coopnode.shopping.tokens import joined
 from protocol.records import gtin_is_valid
 
-MAX_LINES = 1_000
+MAX_LINES = pasted.MAX_LINES
 MAX_BYTES = 20_000
 """More than anybody brings home, and than the page of a recipe has. The worst text of it costs a sixth of a second."""
 

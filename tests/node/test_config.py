@@ -137,6 +137,7 @@ def test_lists_come_back_and_come_from_the_environment(tmp_path: Path, monkeypat
         ("name = \u201cMill\u201d".encode(), 'Texts stand in straight quotes, "like this".'),
         (b"name = Mill", 'Texts stand in straight quotes, "like this".'),
         (b"discovery = Yes", "Write true or false, in small letters."),
+        pytest.param(b"name = " + b"[" * 2_000, "too many brackets lie within each other.", id="brackets"),
     ],
 )
 def test_what_an_editor_has_spoilt_is_told_with_what_to_do(tmp_path: Path, written: bytes, advice: str) -> None:

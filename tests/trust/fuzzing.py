@@ -27,6 +27,7 @@ from types import FrameType
 from typing import Any
 
 from protocol.errors import LocalError
+from tests.trust import unpacking
 from tests.trust.mutating import Mutator, Quick
 from tests.trust.parsers import PROTOCOL, Case, Parser, as_if_signed, in_bytes, in_hex
 from tests.trust.parts import Allowance, Figure
@@ -157,6 +158,7 @@ def attack(name: str, seconds: float, seed: int, most_inputs: int = 2**62) -> Tr
         tried.seconds = time.process_time() - began
         tried.memory = _memory() - before
     tidy()
+    unpacking.end()
     return tried
 
 

@@ -13,10 +13,11 @@ from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 from xml.etree.ElementTree import Element, SubElement
 
 from coopnode import connectors
-from coopnode.connectors import FORMATS, BadRow, Format, Outcome, UnknownColumnsError, packed
+from coopnode.connectors import FORMATS, BadRow, Format, Outcome, UnknownColumnsError, packed, sheets
 from coopnode.connectors.article import WrongCell
 from coopnode.connectors.columns import check, propose
 from coopnode.connectors.delimited import open_delimited
@@ -35,6 +36,7 @@ from coopnode.feeds.talking import Answer, Ask, patiently
 from protocol.limits import KIB
 from tests.node.feeds import odoo_shop, shopify_shop, woo_shop
 from tests.node.feeds.shops import played, serving
+from tests.trust import unpacking
 from tests.trust.parsers import Case, Parser
 from tests.trust.readers import REFUSALS, ROOT, in_file, seeds, text_of
 
@@ -54,7 +56,11 @@ def _ways(outcomes: Iterable[Outcome]) -> str:
 
 def _whole(case: Case) -> str:
     """Import a file as `coopnode stock import` does, with an owner who agrees to whatever is proposed."""
-    file = in_file(case["data"], case["name"])
+    with patch.object(sheets, "_write_out", unpacking.write_out):
+        return _imported(in_file(case["data"], case["name"]))
+
+
+def _imported(file: Path) -> str:
     try:
         return _ways(connectors.read_articles(file))
     except UnknownColumnsError:
