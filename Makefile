@@ -20,9 +20,10 @@ export PYTHONDONTWRITEBYTECODE :=
 BIN := $(VENV)/bin
 PYTEST := $(BIN)/python -m pytest
 RULES := tests/protocol tests/vectors
-# What says something of the engine, and does not itself put files back or look into them.
+# What says something of the engine, and does not look into the file of a store that is open.
 ON_POSTGRES := tests/node/test_core.py tests/node/test_votes.py tests/node/test_pulling.py tests/node/test_ingest.py \
-	tests/node/test_membership.py tests/node/trade tests/node/shopping
+	tests/node/test_membership.py tests/node/trade tests/node/shopping \
+	$(addprefix tests/node/,cli client commons exports feeds hosting mail papers purse storefronts)
 
 .PHONY: help
 help: ## list these targets

@@ -46,8 +46,9 @@ def postgresql(request: pytest.FixtureRequest) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         if request.config.getoption("--postgresql"):
             from coopnode.store import database
+            from tests.lodging import Lodger
 
-            patch.setattr(database, "Store", postgres.server().store)
+            patch.setattr(database, "Store", Lodger)
         yield
     if postgres.server.cache_info().currsize:
         postgres.server().remove()
@@ -63,14 +64,31 @@ def closed_stores(postgresql: None) -> Iterator[None]:
         postgres.server().close_stores()
 
 
+@pytest.fixture(autouse=True)
+def lodgers(request: pytest.FixtureRequest) -> Iterator[None]:
+    """With --postgresql, close what a test has left open; what several tests share stays."""
+    if not request.config.getoption("--postgresql"):
+        yield
+        return
+    from tests.lodging import opened
+
+    shared = set(opened)
+    yield
+    for one in set(opened) - shared:
+        one.abandon()
+
+
 def pytest_configure() -> None:
     """Listen to Ctrl-C even where a shell has started all this in the background: the processes of tests inherit it."""
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN and threading.current_thread() is threading.main_thread():
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Whatever lies in tests/e2e starts real processes."""
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Whatever lies in tests/e2e starts real processes; what is about the file has no sense in PostgreSQL."""
+    if config.getoption("--postgresql"):
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("on_file")])
+        items[:] = [item for item in items if not item.get_closest_marker("on_file")]
     for item in items:
         if E2E in item.path.parents:
             item.add_marker(pytest.mark.e2e)

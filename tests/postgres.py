@@ -58,6 +58,7 @@ class Server:
         assert programs is not None, "PostgreSQL is not installed: apt install postgresql"
         self._programs = programs
         self.folder = Path(tempfile.mkdtemp(prefix="coopnode-pg-"))
+        self._plain = f"postgresql://coopnode@/postgres?host={self.folder}"
         process = os.getpid()
         self.loopback = f"127.{process >> 16 & 255 | 128}.{process >> 8 & 255}.{process & 255}"
         """An address of this machine that no other test uses."""
@@ -119,18 +120,25 @@ class Server:
 
     def url(self, place: Path) -> str:
         """Return where the store lies whose file would be at *place*, and see to it that its schema exists."""
-        from coopnode.store import address, reaching
-
         schema = "s" + hashlib.sha256(str(place).encode()).hexdigest()[:24]
-        plain = f"postgresql://coopnode@/postgres?host={self.folder}"
-        line = reaching.reach(address.read(plain))
-        line.run(f"SET client_min_messages = error; CREATE SCHEMA IF NOT EXISTS {schema}")
         if schema not in self._schemas:
             self._schemas.append(schema)
         if len(self._schemas) > MOST_STORES:
-            line.run(f"DROP SCHEMA {self._schemas.pop(0)} CASCADE")
+            self.execute(f"DROP SCHEMA {self._schemas.pop(0)} CASCADE")
+        return self.schema(schema)
+
+    def schema(self, name: str) -> str:
+        """Return the address of a schema, and see to it that it exists."""
+        self.execute(f"CREATE SCHEMA IF NOT EXISTS {name}")
+        return f"{self._plain}&options=-csearch_path%3D{name}"
+
+    def execute(self, statement: str) -> None:
+        """Do something as its owner."""
+        from coopnode.store import address, reaching
+
+        line = reaching.reach(address.read(self._plain))
+        line.run(f"SET client_min_messages = error; {statement}")
         line.close()
-        return f"{plain}&options=-csearch_path%3D{schema}"
 
     def store(self, place: Path) -> Store:
         """Open the store whose file would be at *place*."""

@@ -36,6 +36,125 @@ DEFENCES: tuple[Defence, ...] = (
         "node/connectors/test_packed.py::",
         ("part.compress_type not in _BY_BLOCKS", "False", "test_what_cannot_be_unpacked_block_by_block_is_refused"),
     ),
+    *_in(
+        "coopnode/catalog/typed.py",
+        "node/catalog/test_index.py::",
+        ('.encode("utf-8", "replace").decode()', "", "test_any_text_gives_an_answer"),
+        ("[:MAX_QUERY_CHARS]", "", "test_only_the_beginning_of_a_long_question_counts"),
+        ("range(MAX_CHUNKS)", "range(500)", "test_only_the_beginning_of_a_long_question_counts"),
+    ),
+    *_in(
+        "coopnode/catalog/question.py",
+        "node/catalog/test_index.py::",
+        ("[: words.MAX_CHUNKS]", "", "test_only_the_beginning_of_a_long_question_counts"),
+        (
+            "        if not chunks:",
+            "        if wish.text:\n"
+            "            return Question((), (), (tantivy.Index(self.schema).parse_query_lenient(wish.text)[0],))\n"
+            "        if not chunks:",
+            "test_the_language_of_the_engine_is_words",
+        ),
+    ),
+    *_in(
+        "coopnode/server/connections.py",
+        "node/server/test_connections.py::",
+        ("if is_near(address):", "if False:", "test_a_proxy_that_nobody_has_named_is_heard"),
+    ),
+    *_in(
+        "coopnode/server/turns.py",
+        "node/server/test_turns.py::",
+        (
+            "if hdrs.UPGRADE in request.headers:",
+            "if False:",
+            "test_websockets_that_say_nothing_do_not_stand_before_pages",
+        ),
+    ),
+    *_in(
+        "coopnode/rooms/keeping.py",
+        "node/rooms/test_passing.py::",
+        (" or changes >= MOST_OWN_CHANGES", "", "test_changes_count_and_not_entries_alone"),
+    ),
+    *_in(
+        "coopnode/rooms/admitting.py",
+        "node/rooms/test_passing.py::",
+        ("_effort(box, sender) >= MOST_EFFORT", "False", "test_who_rests_on_old_entries_keeps_others_busy_for_so_long"),
+    ),
+    *_in(
+        "protocol/rooms/making.py",
+        "protocol/test_making.py::",
+        ("len(room.people) >= MAX_ROOM_EVER", "False", "test_a_room_has_room_for_500_people_in_its_life"),
+        (">= MAX_MEMBER_THINGS", "< 0", "test_a_member_adds_2000_things_and_leaves_room_for_others"),
+    ),
+    *_in(
+        "coopnode/server/limiting.py",
+        "e2e/test_front.py::",
+        ("while said and speaks_for_others(asks, proxies):", "while False:", "test_a_stranger_cannot_speak_for_others"),
+    ),
+    # ── members who cheat ──
+    *_in(
+        "coopnode/hearsay.py",
+        "node/test_hearsay.py::",
+        ("meta.set_int(PROVED, now_ms)", "pass", "test_a_member_that_was_right_is_believed_again"),
+    ),
+    *_in(
+        "protocol/witnesses.py",
+        "node/test_countersigning.py::",
+        ("if len(heard) < LEAST:", "if True:", "test_who_was_treasurer_can_neither_add_nor_remove_anything"),
+    ),
+    *_in(
+        "protocol/purse/accounts.py",
+        "protocol/test_accounts.py::",
+        ("max(0, one.shares_fee_minor -", "max(0, 0 -", "test_a_sale_that_two_call_a_share_owes_its_fee"),
+    ),
+    *_in(
+        "coopnode/purse/exporting.py",
+        "node/purse/test_reckoning.py::",
+        ("guarded(name_of(one))", "name_of(one)", "test_a_table_runs_no_formula"),
+    ),
+    # ── stolen keys in goal rooms ──
+    *_in(
+        "coopnode/rooms/rekeying.py",
+        "node/rooms/test_rekeying.py::",
+        (
+            "if not number or not box.may_write:",
+            "if True:",
+            "test_a_stolen_key_is_worth_nothing_in_a_room_once_it_is_changed",
+        ),
+    ),
+    *_in(
+        "protocol/rooms/barring.py",
+        "protocol/test_barring.py::",
+        (
+            "self._without_barred(member_id, number, mine[number])",
+            "mine[number]",
+            "test_a_thief_who_says_that_the_key_is_new_takes_nothing_away",
+        ),
+    ),
+    *_in(
+        "protocol/rooms/entry.py",
+        "protocol/",
+        (
+            "self.epoch // REKEYED_EPOCHS",
+            "self.epoch",
+            "test_barring.py::test_no_key_is_new_in_an_epoch_of_the_old_one",
+        ),
+        (
+            "entry.key_number > identity.current.epoch // REKEYED_EPOCHS",
+            "False",
+            "test_entry.py::test_nobody_signs_in_an_epoch_that_the_next_key_would_not_reach",
+        ),
+    ),
+    # ── packages ──
+    *_in(
+        "requirements.lock",
+        "test_dependencies.py::",
+        ("\nclick==", "\nanything==1.0 \\\nclick==", "test_every_package_is_fixed_by_its_hashes"),
+    ),
+    *_in(
+        "docs/decisions.md",
+        "test_docs.py::",
+        ("above click | BSD-3-Clause |", "above click | |", "test_every_dependency_has_its_reason_and_licence"),
+    ),
     # ── data that is not what it seems ──
     *_in(
         "protocol/signing.py",

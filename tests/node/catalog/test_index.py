@@ -169,6 +169,25 @@ def test_very_long_text_is_cut(index: SearchIndex, text: str) -> None:
     assert index.search(text).total <= 2
 
 
+def test_only_the_beginning_of_a_long_question_counts(tmp_path: Path) -> None:
+    index = SearchIndex(tmp_path / "index")
+    index.put(ANNA, [(b"1", encode({"title": "Saw"}))], fresh=True)
+    index.commit(1)
+    index.close()
+    for filling, most in (("zz-", 15), ("? ", 15), ("?", 496)):
+        assert index.search(filling * most + " saw").total == 1
+        assert index.search(filling * (most + 4) + " saw").total == 0
+
+
+def test_the_language_of_the_engine_is_words(tmp_path: Path) -> None:
+    index = SearchIndex(tmp_path / "index")
+    index.put(ANNA, [(b"1", encode({"title": "Hand saw"})), (b"2", encode({"title": "Saw"}))], fresh=True)
+    index.commit(1)
+    index.close()
+    assert index.search("saw -hand").hits == index.search("saw hand").hits
+    assert index.search("*").total == index.search("title:[a TO z]").total == 0
+
+
 @settings(max_examples=400, deadline=None)
 @given(
     text=st.text(alphabet=st.characters(codec=None), max_size=60)

@@ -146,6 +146,7 @@ def test_minutes_to_read_and_to_print(net: Net, members: dict[str, Keyboard]) ->
     assert "<b>" not in text
 
 
+@pytest.mark.on_file
 def test_verify_says_what_it_checked_and_fails_for_a_fault(net: Net, members: dict[str, Keyboard]) -> None:
     anna = members["anna"]
     decide(net, YES)

@@ -30,6 +30,7 @@ def test_a_healthy_node(member: Member) -> None:
     assert member.gets("doctor")["healthy"] is True
 
 
+@pytest.mark.on_file
 def test_a_damaged_node_is_mended(member: Member) -> None:
     spoil(member)
     done = member.types("doctor", "--long")
