@@ -135,12 +135,18 @@ async def keep_reminding(node: Node, look_seconds: float | None = None) -> None:
 
 async def _keep(node: Node, courier: Courier, source: Source, look_seconds: float) -> None:
     tries: dict[str, tuple[int, int]] = {}
-    while True:
+    while not _is_ending():
         try:
             await _look(node, courier, source, tries)
         except Exception:  # the node goes on in any case
             log.exception("looking for news to tell failed")
-        await asyncio.sleep(look_seconds)
+        await asyncio.sleep(0 if _is_ending() else look_seconds)
+
+
+def _is_ending() -> bool:
+    """Whether this task was cancelled. Before Python 3.12 aiosmtplib swallows that where it comes with an answer."""
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0
 
 
 async def _look(node: Node, courier: Courier, source: Source, tries: dict[str, tuple[int, int]]) -> None:
@@ -151,7 +157,7 @@ async def _look(node: Node, courier: Courier, source: Source, tries: dict[str, t
     for one in found:
         now_ms = core.world.steady_ms()
         next_ms, wait_ms = tries.get(one.reminder_id, (now_ms, FIRST_RETRY_MS))
-        if now_ms < next_ms:
+        if now_ms < next_ms or _is_ending():
             continue
         try:
             await courier.bring(one)

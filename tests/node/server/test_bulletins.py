@@ -42,6 +42,7 @@ class PostOffice:
     port: int = 0
     answers: list[str] = field(default_factory=list)
     came: list[EmailMessage] = field(default_factory=list)
+    has_post: asyncio.Event = field(default_factory=asyncio.Event)
     logins: list[bytes] = field(default_factory=list)
 
     async def handle_RCPT(self, _: Any, __: Any, envelope: Envelope, address: str, options: list[str]) -> str:  # noqa: N802
@@ -53,6 +54,7 @@ class PostOffice:
     async def handle_DATA(self, _: Any, __: Any, envelope: Envelope) -> str:  # noqa: N802
         assert isinstance(envelope.content, bytes)
         self.came.append(message_from_bytes(envelope.content, policy=policy.default))
+        self.has_post.set()
         return "250 OK"
 
     def check(self, _: SMTP, __: Session, ___: Envelope, mechanism: str, login: Any) -> AuthResult:
@@ -122,6 +124,20 @@ async def test_the_owner_hears_of_an_order_once_in_each_way(market: Market, inbo
     assert office.logins == [PASSWORD.encode()]
     for text in (str(body), written.as_string()):
         assert not [word for word in ("Clara", "Muster", "Flour", "Mill Lane", "bert") if word in text]
+
+
+@pytest.mark.parametrize("turns", range(6))
+async def test_a_node_can_stop_just_as_the_mail_server_answers(market: Market, office: PostOffice, turns: int) -> None:
+    sets(market, "anna", **mail_settings(office))
+    market.buy()
+    async with serving(market.net, "anna") as node:
+        task = asyncio.create_task(reminding.keep_reminding(node.node, look_seconds=0.01))
+        await office.has_post.wait()
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        task.cancel()
+        await until(task.done)
+    assert task.cancelled()
 
 
 async def test_an_e_mail_that_is_not_taken_comes_again_as_the_same(
