@@ -48,7 +48,7 @@ SETTLE_SECONDS = (5.0, 30.0)
 """When, after the last commit, to look for what the engine has merged in the background: until then searches hold the
 old files open, as memory and as disk. The last of these also bounds how far the mark on the disk may lie behind."""
 AT_ONCE = {LISTING: 500, STOCK: 8_000}
-"""Records that are read anew in one step: others who write wait some 20 ms for it."""
+"""Records that are read anew in one step: others who write wait for it."""
 Steps = Iterator[None]
 """Work that is done as it is iterated, and that other jobs may come between."""
 _DONE = object()
@@ -190,7 +190,6 @@ class Follower:
         self._jobs.discard(future)
         if not future.cancelled() and future.exception() is not None:
             log.error("a change could not be indexed: %r", future.exception())
-            self._is_broken = True
             self._dirty.set()
 
     async def catch_up(self) -> None:
