@@ -83,6 +83,7 @@ def test_changed_keys_do_not_matter(three: Net) -> None:
     assert (report.recounted, report.taken, report.faults) == (3, [], [])
 
 
+@pytest.mark.on_file
 def test_a_page_that_was_tampered_with_is_named_and_ends_the_audit(three: Net) -> None:
     decide(three, YES)
     spoil(three, "anna", "page", "slot = 2")
@@ -91,6 +92,7 @@ def test_a_page_that_was_tampered_with_is_named_and_ends_the_audit(three: Net) -
     assert (report.last, report.to_json()["sound"]) == (1, False)
 
 
+@pytest.mark.on_file
 def test_a_damaged_ballot_leaves_the_count_as_signed(three: Net) -> None:
     poll = decide(three, YES)
     own = f"member_id = x'{three['bert'].member_id.hex()}'"

@@ -53,6 +53,7 @@ def test_a_key_file_that_others_can_read_is_named(net: Net, folder: Folder) -> N
     assert f"chmod 700 {folder.path}" in found.advice
 
 
+@pytest.mark.on_file
 def test_a_node_that_runs_can_be_looked_at(net: Net) -> None:
     net.found("anna")
     assert {one.state for one in findings(net.folder("anna"), net.clock)} == {State.GOOD}

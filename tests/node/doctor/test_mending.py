@@ -16,6 +16,8 @@ from coopnode.store import StoreError
 from tests.node.scenes import Net, open_shop, world_of
 from tests.trust.disks import SPOILT, WAYS, Chance, Scene, look_at, try_once
 
+pytestmark = pytest.mark.on_file
+
 
 @pytest.fixture(scope="module")
 def scene(tmp_path_factory: pytest.TempPathFactory) -> Scene:

@@ -121,6 +121,7 @@ def test_who_has_its_keys_alone_has_its_rooms_again(house: House) -> None:
 # ── who reads ─────────────────────────────────────────────────────────────────────────────────────────
 
 
+@pytest.mark.on_file
 def test_nobody_outside_reads_a_word(house: House) -> None:
     """The letters to whoever is away lie at others: they cannot read them either."""
     room = house.opens("bakery", "solar", "heat")

@@ -12,6 +12,7 @@ from coopnode import desk
 from coopnode.catalog.market import Market
 from tests.node.server.coops import Coop, Running, listing, running, stock, until
 
+pytestmark = pytest.mark.on_file  # the worker opens it; test_hub_workers.py has PostgreSQL
 PATHS = (
     *("/api/v1/products?q=hammer&explain=1", "/api/v1/products?in_stock=1", "/api/v1/listings?q=claw"),
     *("/api/v1/products/1", "/api/v1/products?limit=0", "/?q=hammer", "/", "/product/7"),

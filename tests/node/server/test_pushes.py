@@ -86,7 +86,7 @@ async def test_addresses_cannot_be_guessed_and_are_small(node: Running) -> None:
     await node.perform(operations.add, name="till", address="/srv/stock.csv")
     await node.perform(operations.add, name="broken", address="https://x.example", secret="a:b")
     await node.node.write(
-        lambda tables: tables.connection.execute("UPDATE feed SET secret = x'00' WHERE name = 'broken'") and None
+        lambda tables: tables.connection.execute("UPDATE feed SET secret = ? WHERE name = 'broken'", (b"\0",)) and None
     )  # what cannot be opened any more stands in nobody else's way
     path, _ = await door(node, "till")
     assert len(path) > 32
