@@ -69,9 +69,10 @@ INSIDE: dict[str, tuple[tuple[str, ...], ...]] = {
     ),
     "catalog": (
         ("known",),
-        ("market", "recent", "trailing", "watcher"),
+        ("market", "recent", "watcher"),
         ("follower", "kin", "sellers", "shelf", "proving"),
-        ("index",),
+        ("stocktaking",),
+        ("index", "trailing"),
         ("finding",),
         ("wording",),
         ("question",),

@@ -15,26 +15,22 @@ import asyncio
 import logging
 from array import array
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
-from functools import cache
 from itertools import chain, repeat
 from pathlib import Path
 from typing import Any
 
 from coopnode.catalog.index import DamagedIndexError, Found, SearchIndex
 from coopnode.catalog.listed import lot_of
-from coopnode.catalog.stockroom import Stockroom
+from coopnode.catalog.stocktaking import Steps, Stocktaker, finish
 from coopnode.store import Store, Tables
 from coopnode.store.sweeping import Swept
 from coopnode.store.tries import Changed
-from protocol import records
 from protocol.chunks import Chunk
-from protocol.encoding import unpack
-from protocol.errors import Refused
 from protocol.head import Stream
 from protocol.limits import STREAM_PUBLIC
-from protocol.records import LISTING, PROFILE, PROFILE_KEY, STOCK
+from protocol.records import LISTING, PROFILE, STOCK
 
 log = logging.getLogger(__name__)
 
@@ -47,10 +43,10 @@ COMMIT_SHARE = 0.25
 SETTLE_SECONDS = (5.0, 30.0)
 """When, after the last commit, to look for what the engine has merged in the background: until then searches hold the
 old files open, as memory and as disk. The last of these also bounds how far the mark on the disk may lie behind."""
-AT_ONCE = {LISTING: 500, STOCK: 8_000}
-"""Records that are read anew in one step: others who write wait for it."""
-Steps = Iterator[None]
-"""Work that is done as it is iterated, and that other jobs may come between."""
+AT_ONCE = 500
+"""Listings that are indexed anew in one step: others who write wait for it."""
+SLIPS_SECONDS = 300.0
+"""How often what is in stock is written down for the next start."""
 _DONE = object()
 Rows = Iterable[tuple[bytes, bytes]]
 OnWriter = Callable[..., Awaitable[Any]]
@@ -63,9 +59,10 @@ class Follower:
     def __init__(self, path: Path, store: Store, *, writes: bool = True) -> None:
         self._store, self._path = store, path
         self.index = SearchIndex(path, writes=writes)
-        self.stock = Stockroom()
+        self._stocktaker = Stocktaker(path / "stock", store)
+        self.stock = self._stocktaker.stock
         """What is in stock; complete once `catch_up` is through."""
-        self.places: dict[bytes, tuple[int, int]] = {}
+        self.places = self._stocktaker.places
         """Where members are, by their profiles: latitude and longitude in degrees times ten millions."""
         self.heard: Callable[[Stream, Mapping[str, Changed], int], None] | None = None
         """Is told of each change as well: for processes that read beside this one."""
@@ -82,7 +79,7 @@ class Follower:
         """While something is missing that later changes have overtaken: up to which change all is in the index."""
         self._knows_sellers = False
         """Whether stock and places, which are in memory alone, have been read since the start."""
-        self._commit_seconds = 0.0
+        self._commit_seconds = self._slips_due_s = 0.0
         self._is_broken = False
         """Whether a change could not be indexed: then the index is brought up to date from the store."""
         self._dirty = asyncio.Event()
@@ -106,6 +103,7 @@ class Follower:
             await self._on_writer(self._commit)
             # On the writer's thread too: a commit that was under way when its task ended still holds the engine.
             await self._on_writer(self.index.close)
+            await self._take(self._stocktaker.writing())
         else:
             self.index.close()
 
@@ -113,9 +111,7 @@ class Follower:
         """Follow a committed change of a stream's state."""
         if self.heard is not None:
             self.heard(stream, changed, seq)
-        if stream.number == STREAM_PUBLIC and not changed.keys().isdisjoint((STOCK, PROFILE)):
-            self._later(self._change_seller, stream, changed.get(STOCK), PROFILE in changed)
-        self._later(self._change, stream, changed.get(LISTING, Changed()), seq)
+        self._later(self._take_over, stream, changed, seq)
 
     def begin_ahead(self, stream: Stream) -> None:
         """A walk of *stream*, of which nothing was here before, begins."""
@@ -153,6 +149,7 @@ class Follower:
         assert self._on_writer is not None
         await self.catch_up()
         while not self._is_broken:
+            await self._write_slips()
             await self._rest()
             await asyncio.sleep(min(max(COMMIT_SECONDS, self._commit_seconds * (1 / COMMIT_SHARE - 1)), 2.0))
             began = asyncio.get_running_loop().time()
@@ -179,6 +176,13 @@ class Follower:
                 return
             except TimeoutError:
                 await self._on_writer(self._settle)
+                await self._write_slips()
+
+    async def _write_slips(self) -> None:
+        now_s = asyncio.get_running_loop().time()
+        if now_s >= self._slips_due_s:
+            self._slips_due_s = now_s + SLIPS_SECONDS
+            await self._take(self._stocktaker.writing())
 
     def _later(self, job: Callable[..., None], *args: object) -> None:
         assert self._on_writer is not None
@@ -194,8 +198,10 @@ class Follower:
 
     async def catch_up(self) -> None:
         """Index anew every stream that has changed since the index's mark, and read the stock; others write between."""
+        await self._take(self._catching_up())
+
+    async def _take(self, steps: Steps) -> None:
         assert self._on_writer is not None
-        steps = self._catching_up()
         while await self._on_writer(next, steps, _DONE) is not _DONE:
             pass
 
@@ -214,18 +220,12 @@ class Follower:
 
     def _catching_up(self) -> Steps:
         self._go_back()
+        yield from self._stocktaker.reading()  # first: it is soon done, and the old index is searched meanwhile
         for stream, seq in self._store.read(_changed_since, self.index.mark):
             yield from self._rebuilding(stream)
             self._seq, self._whole_seq = max(self._seq, seq), seq
         self._whole_seq = None
         self._commit()
-        yield from self._reading_sellers()
-
-    def _reading_sellers(self) -> Steps:
-        """Read what everybody has in stock, and where everybody is."""
-        for stream in self._store.read(public_streams):
-            self._change_seller(stream, None, True)
-            yield from self._reading_stock(stream)
         self._knows_sellers = True
 
     def _go_back(self) -> None:
@@ -261,44 +261,17 @@ class Follower:
         self.index.remove_member(stream.member_id)
         self._fed.pop(stream, None)
         changes = self._changes[stream]
-        for rows in self._swept(stream, LISTING):
-            self._swept_seq[stream] = self._store.read(_last_change)
-            self._put(stream, rows, fresh=self._changes[stream] == changes)
-            yield
-
-    def _reading_stock(self, stream: Stream) -> Steps:
-        for rows in self._swept(stream, STOCK):
-            self._put_stock(stream, rows)
-            yield
-
-    def _swept(self, stream: Stream, collection: str) -> Iterator[Rows]:
         start: str | None = ""
         while start is not None:
-            found, start = self._store.read(_sweep, stream, collection, start)
-            yield found.items()
+            rows, start = self._store.read(_sweep, stream, start)
+            self._swept_seq[stream] = self._store.read(_last_change)
+            self._put(stream, rows.items(), fresh=self._changes[stream] == changes)
+            yield
 
-    def _change_seller(self, stream: Stream, stock: Changed | None, moved: bool) -> None:
-        """Follow what is not in the index: quantities, and the place."""
-        if moved:
-            place = self._store.read(_place, stream)
-            if place is None:
-                self.places.pop(stream.member_id, None)
-            else:
-                self.places[stream.member_id] = place
-        if stock is None:
-            return
-        chunks = [self._store.read(_chunk_records, one) for one in (*stock.fresh_chunks, *stock.replaced_chunks)]
-        if stock.gone or None in chunks:
-            self.stock.remove_member(stream.member_id)
-            finish(self._reading_stock(stream))
-            return
-        self.stock.remove(stream.member_id, stock.removed)
-        for rows in (*chunks, stock.put):
-            self._put_stock(stream, (rows or {}).items())
-
-    def _put_stock(self, stream: Stream, rows: Rows) -> None:
-        unpacked = cache(_unpacked)  # what came with one import differs by the quantity alone
-        self.stock.put(stream.member_id, ((key, unpacked(value)) for key, value in rows))
+    def _take_over(self, stream: Stream, changed: Mapping[str, Changed], seq: int) -> None:
+        if stream.number == STREAM_PUBLIC:
+            self._stocktaker.hear(stream, changed.get(STOCK), moved=PROFILE in changed, seq=seq)
+        self._change(stream, changed.get(LISTING, Changed()), seq)
 
     def _change(self, stream: Stream, changed: Changed, seq: int) -> None:
         idle = self._done == self._seq
@@ -372,14 +345,8 @@ class Follower:
             self.index.refresh()
 
 
-def finish(steps: Steps) -> None:
-    """Take all steps at once."""
-    for _ in steps:
-        pass
-
-
-def _sweep(tables: Tables, stream: Stream, collection: str, start: str) -> Swept:
-    return tables.catalogue.sweep(stream, collection, start, AT_ONCE[collection])
+def _sweep(tables: Tables, stream: Stream, start: str) -> Swept:
+    return tables.catalogue.sweep(stream, LISTING, start, AT_ONCE)
 
 
 def _changed_since(tables: Tables, seq: int) -> list[tuple[Stream, int]]:
@@ -390,11 +357,6 @@ def _last_change(tables: Tables) -> int:
     return tables.catalogue.last_change()
 
 
-def public_streams(tables: Tables) -> list[Stream]:
-    """Return the streams with a state here that buyers may see."""
-    return [stream for stream, *_ in tables.catalogue.sums() if stream.number == STREAM_PUBLIC]
-
-
 def _prefixes(tables: Tables, stream: Stream, collection: str) -> list[str]:
     held = tables.catalogue.held(stream)
     return [] if held is None or held.head is None else tables.catalogue.chunk_prefixes(stream, collection)
@@ -402,23 +364,6 @@ def _prefixes(tables: Tables, stream: Stream, collection: str) -> list[str]:
 
 def _rows_under(tables: Tables, stream: Stream, collection: str, prefix: str) -> list[tuple[bytes, bytes]]:
     return tables.catalogue.records_under(stream, collection, prefix)
-
-
-def _place(tables: Tables, stream: Stream) -> tuple[int, int] | None:
-    value = tables.catalogue.get(stream, PROFILE, PROFILE_KEY)
-    try:
-        place = None if value is None else records.read(PROFILE, PROFILE_KEY, value).get("place")
-    except Refused:
-        return None
-    return None if place is None else (place["lat_e7"], place["lon_e7"])
-
-
-def _unpacked(value: bytes) -> object:
-    """Unpack a record of stock; one that is none says that nothing is there."""
-    try:
-        return unpack(value)
-    except Refused:
-        return None
 
 
 def _chunk_records(tables: Tables, chunk_id: int) -> dict[bytes, bytes] | None:

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 
 from coopnode.gossip import bridge
 from coopnode.store import Tables
+from coopnode.store.catalogue import Held
 from coopnode.store.tries import Changed
 from protocol import chunks
 from protocol import head as heads
@@ -69,16 +70,24 @@ class Trail:
         now = heads.read(held.head).version
         if before == now:
             return {}, now
-        kept = tables.catalogue.ops_from(held, now.epoch, before.rev) if before and before.epoch == now.epoch else []
-        if not kept or kept[-1][0] != now.rev:
-            return _compared(tables, stream, self._outlines, outlines), now
-        changed: dict[str, Changed] = {}
-        for _, packed in kept:
-            for name, ops in chunks.read_ops(bridge.inflated(decode(packed, 2 * MAX_OPS_BYTES))).items():
-                put = {key: value for key, value in ops.items() if value is not None}
-                removed = [key for key, value in ops.items() if value is None]
-                changed.setdefault(name, Changed()).add(Changed(put=put, removed=removed))
-        return changed, now
+        changed = None if before is None else changes_since(tables, held, before)
+        return _compared(tables, stream, self._outlines, outlines) if changed is None else changed, now
+
+
+def changes_since(tables: Tables, held: Held, before: Version) -> dict[str, Changed] | None:
+    """Return what has changed in a catalogue since an earlier version; None where its operations do not tell."""
+    assert held.head is not None
+    now = heads.read(held.head).version
+    kept = tables.catalogue.ops_from(held, now.epoch, before.rev) if before.epoch == now.epoch else []
+    if not kept or kept[-1][0] != now.rev:
+        return None
+    changed: dict[str, Changed] = {}
+    for _, packed in kept:
+        for name, ops in chunks.read_ops(bridge.inflated(decode(packed, 2 * MAX_OPS_BYTES))).items():
+            put = {key: value for key, value in ops.items() if value is not None}
+            removed = [key for key, value in ops.items() if value is None]
+            changed.setdefault(name, Changed()).add(Changed(put=put, removed=removed))
+    return changed
 
 
 def _compared(tables: Tables, stream: Stream, before: Outlines, now: Outlines) -> Mapping[str, Changed]:

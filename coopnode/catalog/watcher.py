@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from coopnode.catalog.follower import Follower, finish
+from coopnode.catalog.follower import Follower
+from coopnode.catalog.stocktaking import finish
 from coopnode.store import Store
 from coopnode.store.tries import Changed
 from protocol.head import Stream
@@ -23,11 +24,12 @@ class Watcher(Follower):
 
     def read_sellers(self) -> None:
         """Read what everybody has in stock, and where everybody is."""
-        finish(self._reading_sellers())
+        finish(self._stocktaker.reading())
+        self._knows_sellers = True
 
     def hear(self, stream: Stream, stock: Changed | None, *, moved: bool) -> None:
         """Take over a change: of what is in stock, and of the member's own profile."""
-        self._change_seller(stream, stock, moved)
+        self._stocktaker.hear(stream, stock, moved=moved)
 
     def reach(self, done: int) -> None:
         """Search what the writer has committed up to change number *done*."""

@@ -168,6 +168,11 @@ class Catalogue:
         row = self._db.execute("SELECT coalesce(max(changed_seq), 0) FROM stream").fetchone()
         return int(row[0])
 
+    def last_change_of(self, stream: Stream) -> int:
+        """Return the number of the latest change of one stream's state."""
+        row = self._db.execute("SELECT changed_seq FROM stream WHERE member_id = ? AND number = ?", stream).fetchone()
+        return 0 if row is None else int(row[0])
+
     def count(self, collection: str) -> int:
         """Return how many records of all members' collections of this name are here."""
         row = self._db.execute(

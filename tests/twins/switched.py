@@ -32,6 +32,15 @@ DEFENCES: tuple[Defence, ...] = (
         ("round(float(value), places)", "round(value, places)", "test_no_formula_rounds_for_ever"),
     ),
     *_in(
+        "coopnode/catalog/stockroom.py",
+        "node/catalog/test_stockroom.py::",
+        (
+            "{**self._racks.get(seller, {}), member_id: rack}",
+            "{member_id: rack}",
+            "test_a_member_whose_id_begins_like_anothers_takes_none_of_its_goods_out",
+        ),
+    ),
+    *_in(
         "coopnode/connectors/packed.py",
         "node/connectors/test_packed.py::",
         ("part.compress_type not in _BY_BLOCKS", "False", "test_what_cannot_be_unpacked_block_by_block_is_refused"),

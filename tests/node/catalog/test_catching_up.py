@@ -12,6 +12,7 @@ from unittest.mock import patch
 import pytest
 
 from coopnode.catalog import follower as following
+from coopnode.catalog import stocktaking
 from coopnode.catalog.follower import Follower
 from coopnode.store import Store, Tables, open_store
 from protocol import records
@@ -27,7 +28,9 @@ THERE = records.write(STOCK, stock_key("1"), {"said_ms": 1, "quantity_milli": 1_
 
 @pytest.fixture
 def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Store]:
-    monkeypatch.setattr(following, "AT_ONCE", {LISTING: 400, STOCK: 400})
+    monkeypatch.setattr(following, "AT_ONCE", 400)
+    monkeypatch.setattr(stocktaking, "AT_ONCE", 400)
+    monkeypatch.setattr(stocktaking, "FEWEST", 10**6)  # a slip names a head, and these catalogues have no real one
     opened = open_store(tmp_path / "node.db")
     yield opened
     opened.close()

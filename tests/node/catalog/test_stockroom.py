@@ -7,7 +7,7 @@ import random
 import pytest
 
 from coopnode.catalog import stockroom
-from coopnode.catalog.stockroom import Stockroom
+from coopnode.catalog.stockroom import Rack, Stockroom
 from tests.node.catalog.shops import lot, member
 
 
@@ -39,5 +39,15 @@ def test_it_remembers_the_latest_word(monkeypatch: pytest.MonkeyPatch, fewest: i
         known[seller, sku] = there
     assert all(room.has(lot(*place)) is there for place, there in known.items())
     assert len(room) == sum(known.values())
-    room.remove_member(member("anna"))
+    room.replace(member("anna"), Rack())
     assert len(room) == sum(there for (seller, _), there in known.items() if seller == "bert")
+
+
+def test_a_member_whose_id_begins_like_anothers_takes_none_of_its_goods_out() -> None:
+    room, anna = Stockroom(), member("anna")
+    mallory = anna[:-1] + bytes([anna[-1] ^ 1])
+    room.put(anna, [(b"a\0", {"available": True})])
+    room.put(mallory, [(b"a\0", {"available": False})])
+    assert room.has(lot("anna", "a"))
+    room.replace(mallory, Rack())
+    assert room.has(lot("anna", "a"))
