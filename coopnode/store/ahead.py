@@ -12,7 +12,7 @@ import sqlite3
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from coopnode.store.bodies import Bodies
+from coopnode.store.bodies import Bodies, MissingBodyError
 from protocol import chunks
 from protocol.head import Stream
 from protocol.trie import HASH_BYTES
@@ -93,7 +93,10 @@ class Ahead:
                 whole.add(chunk_id)
                 parts = 1
             asked.append((at, chunk_id, hashes[at], parts))
-        for at, entry, part in self._db.ask_for_all(_PARTS, asked):
+        brought = list(self._db.ask_for_all(_PARTS, asked))
+        if len(brought) < len(asked):
+            raise MissingBodyError
+        for at, entry, part in brought:
             place, chunk_id = places[at], inside[at][0]
             if chunk_id in whole:
                 at_hand[chunk_id] = self._bodies.take(chunk_id, part)

@@ -6,6 +6,7 @@ come to stand for something else, and all is forgotten.
 
 from __future__ import annotations
 
+import sqlite3
 import threading
 from collections import OrderedDict
 
@@ -16,6 +17,17 @@ CACHED_BYTES = 48 * MIB
 """Some 300 chunks: a catalogue of 100,000 listings stays at hand whole."""
 _RECORD_BYTES = 120
 """What Python takes for a record beside its bytes: three times as much as one of stock has."""
+
+
+class MissingBodyError(sqlite3.DatabaseError):
+    """A chunk has no body, which must not pass for one without records.
+
+    On one server that is damage. An engine that spreads over machines has no snapshot of all of them: there a reader
+    may see a chunk whose body the writer has just taken away.
+    """
+
+    def __init__(self) -> None:
+        super().__init__("a part of a catalogue is missing. Try again; if it stays so, run `coopnode doctor`.")
 
 
 class Bodies:
@@ -72,7 +84,7 @@ class Bodies:
             self._bytes = 0
 
 
-def unpacked(packed: bytes | None) -> tuple[dict[bytes, bytes], int]:
+def unpacked(packed: bytes) -> tuple[dict[bytes, bytes], int]:
     """Return the records of a body, and about how many bytes of memory they take."""
     if not packed:
         return {}, 0

@@ -11,7 +11,7 @@ import sqlite3
 from hashlib import sha256
 from typing import NamedTuple
 
-from coopnode.store.bodies import unpacked
+from coopnode.store.bodies import MissingBodyError, unpacked
 from coopnode.store.rows import hash_range
 
 MOST_CHUNKS = 64
@@ -56,6 +56,8 @@ def _between(db: sqlite3.Connection, collection_id: int, first: str, last: str) 
         f"SELECT (SELECT body FROM chunk_body WHERE chunk_id = id) FROM chunk WHERE {_LIVE} AND prefix BETWEEN ? AND ?",
         (collection_id, first, last),
     ):
+        if body is None:
+            raise MissingBodyError
         records |= unpacked(body)[0]
     for key, value in db.execute(
         "SELECT key, value FROM recent WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",

@@ -17,7 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from coopnode.store.bodies import Bodies
+from coopnode.store.bodies import Bodies, MissingBodyError
 from coopnode.store.picking import ReadWholeError, pick
 from coopnode.store.rows import Edit, Row, edited, entries_of, hash_range, really_new
 from coopnode.store.spine import ChunkRow, Spine
@@ -443,7 +443,9 @@ class Tries:
         if cached is not None:
             return cached
         row = self._db.execute("SELECT body FROM chunk_body WHERE chunk_id = ?", (chunk_id,)).fetchone()
-        return {} if row is None else self._bodies.take(chunk_id, row[0])
+        if row is None:
+            raise MissingBodyError
+        return self._bodies.take(chunk_id, row[0])
 
     def _remember(self, collection_id: int, spine: Spine) -> None:
         self._spines[collection_id] = (spine.root.hash, spine)

@@ -13,6 +13,7 @@ MANY_STORES = {"test_equal_sets_have_equal_frontiers_in_any_order", "test_small_
 """Make a hundred stores, which takes PostgreSQL a minute; the others say as much of it."""
 BOTH_THEMSELVES = {
     *("test_hub.py", "test_hub_upgrades.py", "test_moving.py", "test_both.py", "test_address.py", "test_reaching.py"),
+    "test_spread.py",
 }
 
 
