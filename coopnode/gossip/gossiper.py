@@ -105,6 +105,7 @@ class Gossiper:
         self.ended: Counter[str] = Counter()  # bytes that went over links which are closed
         self._answering: Counter[Link] = Counter()
         self._tasks: set[asyncio.Task[Any]] = set()
+        self._is_stopped = False
         self.on_proved: list[tuple[str, bytes]] = []
 
     # ── links ─────────────────────────────────────────────────────────────────────────────────────
@@ -170,6 +171,7 @@ class Gossiper:
 
     async def stop(self) -> None:
         """Say goodbye on all links."""
+        self._is_stopped = True
         for link in list(self.links):
             link.close()
         for task in list(self._tasks):
@@ -412,6 +414,9 @@ class Gossiper:
             raise Refused(Reason.BAD_SIGNATURE, "the key of this session is not the member's latest one")
 
     def _spawn(self, work: Coroutine[Any, Any, Any], name: str) -> None:
+        if self._is_stopped:  # a link hands on what it has read until it has ended; the store may be closed by then
+            work.close()
+            return
         task = asyncio.create_task(_guarded(work), name=name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

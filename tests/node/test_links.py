@@ -101,6 +101,16 @@ async def test_nodes_that_dial_each_other_at_once_end_with_one_link(place: Town)
     await asyncio.gather(*calls, return_exceptions=True)
 
 
+async def test_a_node_that_has_said_goodbye_begins_nothing_more_for_a_link(place: Town) -> None:
+    anna, _ = await place.found("anna", "bert")
+    await until(anna.open_links, "for a link")
+    link = anna.open_links()[0]
+    await anna.node.part()
+    before = asyncio.all_tasks()
+    anna.node.gossiper.catch_up_soon(link)
+    assert asyncio.all_tasks() == before
+
+
 # ── bad peers ─────────────────────────────────────────────────────────────────────────────────────────
 
 
