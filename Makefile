@@ -20,10 +20,6 @@ export PYTHONDONTWRITEBYTECODE :=
 BIN := $(VENV)/bin
 PYTEST := $(BIN)/python -m pytest
 RULES := tests/protocol tests/vectors
-# What says something of the engine, and does not look into the file of a store that is open.
-ON_POSTGRES := tests/node/test_core.py tests/node/test_votes.py tests/node/test_pulling.py tests/node/test_ingest.py \
-	tests/node/test_membership.py tests/node/trade tests/node/shopping \
-	$(addprefix tests/node/,cli client commons exports feeds hosting mail papers purse storefronts)
 
 .PHONY: help
 help: ## list these targets
@@ -77,8 +73,8 @@ test-quick: venv ## the tests that need no processes and no patience
 	$(PYTEST) --numprocesses=$(WORKERS) -m 'not e2e and not slow' $(ARGS)
 
 .PHONY: test-postgres
-test-postgres: venv ## whole nodes with their stores in PostgreSQL; `make test` tries the store alone on it
-	$(PYTEST) --numprocesses=$(WORKERS) --postgresql -k 'not restored' $(ON_POSTGRES) $(ARGS)
+test-postgres: venv ## the tests of nodes, processes and pages once more, with every store in PostgreSQL (half an hour)
+	$(PYTEST) --numprocesses=$(WORKERS) --postgresql -m 'not long' tests/node tests/e2e tests/browser $(ARGS)
 
 .PHONY: e2e
 e2e: venv ## the tests with real processes

@@ -35,7 +35,7 @@ def why_not_allowed(report: pytest.TestReport | pytest.CollectReport) -> str | N
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--postgresql", action="store_true", help="let all nodes in this process have their stores there")
+    parser.addoption("--postgresql", action="store_true", help="let all nodes have their stores there")
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -46,9 +46,11 @@ def postgresql(request: pytest.FixtureRequest) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         if request.config.getoption("--postgresql"):
             from coopnode.store import database
+            from tests.e2e.shops import Shop
             from tests.lodging import Lodger
 
             patch.setattr(database, "Store", Lodger)
+            patch.setattr(Shop, "store_of", postgres.server().url)
         yield
     if postgres.server.cache_info().currsize:
         postgres.server().remove()

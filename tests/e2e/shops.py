@@ -12,8 +12,9 @@ import time
 import urllib.request
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 from coopnode import config as configs
 from coopnode import keystore
@@ -38,6 +39,9 @@ def until(condition: Callable[[], Any], what: str, seconds: float = PATIENCE_SEC
 class Shop:
     """One member: a data folder and, while it runs, a process."""
 
+    store_of: ClassVar[Callable[[Path], str]] = staticmethod(lambda _: "")
+    """The setting `store` of a new member, by its data folder: `pytest --postgresql` changes it."""
+
     def __init__(self, home: Path) -> None:
         self.home = home
         self.process: subprocess.Popen[bytes] | None = None
@@ -51,6 +55,7 @@ class Shop:
         shop.cli("init", "--name", name, "--port", "0")
         config = shop.home / "config.toml"
         config.write_text(config.read_text().replace("discovery = true", "discovery = false"))
+        configs.put(config, "store", cls.store_of(shop.home))
         return shop
 
     @classmethod
@@ -60,7 +65,8 @@ class Shop:
         folder.create()
         keys, _ = keystore.create(os.urandom)
         keystore.save(folder.keys, keys, None, os.urandom)
-        configs.save(folder.config, configs.Config(**{"name": name, "port": 0, "discovery": False, **settings}))
+        usual: dict[str, Any] = {"name": name, "port": 0, "discovery": False, "store": cls.store_of(base / name)}
+        configs.save(folder.config, configs.Config(**usual | settings))
         return cls(base / name)
 
     # ── commands ──────────────────────────────────────────────────────────────────────────────────
@@ -151,15 +157,22 @@ class Shop:
         """The node's own status."""
         return self.ask("status")
 
+    def rows(self, sql: str) -> list[Any]:
+        """Ask the database, reading only."""
+        if url := configs.load(self.home / "config.toml").store:
+            from coopnode.store.hub import opened_to_look
+
+            with opened_to_look(url) as tables:
+                return tables.connection.execute(sql).fetchall()
+        with closing(sqlite3.connect(f"file:{self.home / 'node.db'}?mode=ro", uri=True, timeout=5)) as connection:
+            return connection.execute(sql).fetchall()
+
     def count(self, sql: str) -> int:
-        """Count in the database, reading only: to know how far a process has got."""
-        connection = sqlite3.connect(f"file:{self.home / 'node.db'}?mode=ro", uri=True, timeout=5)
+        """Count in the database: to know how far a process has got."""
         try:
-            return int(connection.execute(sql).fetchone()[0])
+            return int(self.rows(sql)[0][0])
         except sqlite3.OperationalError:
             return 0
-        finally:
-            connection.close()
 
 
 def found_coop(shops: list[Shop]) -> None:

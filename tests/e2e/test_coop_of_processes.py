@@ -114,6 +114,7 @@ def test_kill_during_sync_goes_on_where_it_stopped(open_shop: OpenShop, tmp_path
     assert follower.count("SELECT count(*) FROM chunk WHERE staged = 1") == 0
 
 
+@pytest.mark.on_file
 def test_a_restored_old_folder_publishes_again_without_a_fork(open_shop: OpenShop, tmp_path: Path) -> None:
     shops = [open_shop(name) for name in ("ash", "birch", "cedar")]
     found_coop(shops)
@@ -142,6 +143,7 @@ def test_a_restored_old_folder_publishes_again_without_a_fork(open_shop: OpenSho
     assert [shop.status()["contradictions"] for shop in shops] == [0, 0, 0]
 
 
+@pytest.mark.on_file
 def test_twins_are_found_and_both_halt_until_one_takes_over(open_shop: OpenShop, tmp_path: Path) -> None:
     shops = [open_shop(name) for name in ("ash", "birch", "cedar")]
     found_coop(shops)

@@ -5,9 +5,12 @@ from __future__ import annotations
 import sqlite3
 from pathlib import Path
 
+import pytest
+
 from tests.e2e.shops import Shop, found_quickly, same_roots, start_all
 
 
+@pytest.mark.on_file
 def test_the_minute_book_and_all_catalogues_come_back(tmp_path: Path) -> None:
     anna, bert = Shop.quick(tmp_path, "anna"), Shop.quick(tmp_path, "bert")
     try:

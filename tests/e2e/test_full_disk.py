@@ -8,6 +8,8 @@ import pytest
 
 from tests.trust.full import allow, empty, fill, forbid, play, small_disk
 
+pytestmark = pytest.mark.on_file
+
 
 def test_a_node_that_can_write_nothing_answers_and_goes_on_by_itself(tmp_path: Path) -> None:
     play(tmp_path, forbid, allow)

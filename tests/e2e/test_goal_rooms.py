@@ -14,6 +14,7 @@ import pytest
 from playwright.async_api import Browser, Page, expect
 
 from coopnode.errors import NodeError
+from coopnode.store import dialect
 from tests.browser.conftest import browser as browser  # the machine's own, as the tests of pages have it
 from tests.e2e.shops import Shop, found_quickly, same_frontiers, start_all, until
 from tests.e2e.test_letters import with_relays
@@ -59,8 +60,9 @@ def hears(shop: Shop, room: str, what: str, number: int) -> Any:
 
 
 def holds(shop: Shop, text: str) -> bool:
-    """Whether any file of a node has a text in it."""
-    return any(text.encode() in one.read_bytes() for one in shop.home.rglob("*") if one.is_file())
+    """Whether any file of a node, or any row of its store wherever that lies, has a text in it."""
+    in_files = any(text.encode() in one.read_bytes() for one in shop.home.rglob("*") if one.is_file())
+    return in_files or any(text in repr(shop.rows(f"SELECT * FROM {name}")) for name in dialect.tables())
 
 
 async def agrees_on_goal(page: Page, room: str, sellers: list[Shop]) -> None:

@@ -115,6 +115,7 @@ def test_two_who_cannot_be_called_buy_from_each_other(open_behind: Open) -> None
     assert left(owner) == PACKS - 2
 
 
+@pytest.mark.on_file
 def test_a_buyer_whose_disk_is_an_old_copy_gets_its_orders_back(
     open_shop: Callable[[str], Shop], tmp_path: Path
 ) -> None:

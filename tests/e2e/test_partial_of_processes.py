@@ -48,9 +48,8 @@ def test_a_full_a_scoped_and_a_light_node(open_shop: OpenShop, tmp_path: Path) -
     assert "Keeps: a part (replica = scoped): members ash; collections listing." in birch.cli("status")
     assert "Keeps: heads only" in cedar.cli("status")
     assert sorted(one["replica"] for one in ash.ask("peers")["peers"]) == ["light", "scoped"]
-    assert sum(file.stat().st_size for file in cedar.home.glob("node.db*")) < sum(
-        file.stat().st_size for file in ash.home.glob("node.db*")
-    )
+    kept_bytes = "SELECT sum(length(body)) FROM chunk_body"
+    assert 2 * cedar.count(kept_bytes) < ash.count(kept_bytes)
 
     # A buyer asks each of them for what ash and cedar sell.
     until(lambda: ash.get("/api/v1/listings?q=oak")["total"] == 4_503, "everything to be searchable at ash")

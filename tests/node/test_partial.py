@@ -154,6 +154,7 @@ def found(live: Live, text: str) -> dict[bytes, int]:
     return counts
 
 
+@pytest.mark.on_file
 async def test_narrowing_gives_the_space_back(tmp_path: Path) -> None:
     async with town(tmp_path) as made:
         anna, bert = await made.found("anna", "bert")

@@ -38,6 +38,7 @@ def write(tables: Tables) -> None:
     tables.meta.set("much", bytes(100_000))
 
 
+@pytest.mark.on_file
 def test_the_owner_is_told_and_reading_goes_on(net: Net) -> None:
     net.found("anna")
     core = net["anna"].core
@@ -82,6 +83,7 @@ async def test_work_that_the_disk_has_stopped_begins_again() -> None:
     assert len(done) == 3
 
 
+@pytest.mark.on_file
 async def test_when_there_is_room_again_all_peers_are_heard_out(tmp_path: Path) -> None:
     store, heard = open_store(tmp_path / "node.db"), asyncio.Event()
 

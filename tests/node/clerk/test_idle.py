@@ -8,6 +8,8 @@ from dataclasses import replace
 from types import FrameType
 from typing import Any
 
+import pytest
+
 from coopnode.core import Core
 from coopnode.store import Tables
 from protocol import statements
@@ -52,6 +54,7 @@ def steps(core: Core, action: Any, *args: Any) -> int:
     return calls["call"]
 
 
+@pytest.mark.on_file  # the calls of PostgreSQL's driver would be counted too
 def test_looking_at_a_book_in_which_nothing_waits_does_not_depend_on_the_members(net: Net) -> None:
     net.found(*FOUR)
     core = net["anna"].core

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from coopnode.store import database
+from coopnode.store import Store, database
 from tests import postgres
 
 SQLITE_ALONE = {"test_database.py", "test_lean.py", "test_versions.py", "test_what_is_due_is_found_by_an_index"}
@@ -26,8 +26,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.fixture(autouse=True)
 def engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
-    """Let `open_store` open a store of this engine."""
+    """Let `open_store` open a store of this engine, whatever `--postgresql` says."""
     kind: str = getattr(request, "param", "sqlite")
-    if kind == "postgresql":
-        monkeypatch.setattr(database, "Store", postgres.server().store)
+    monkeypatch.setattr(database, "Store", postgres.server().store if kind == "postgresql" else Store)
     return kind
