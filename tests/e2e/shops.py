@@ -47,6 +47,8 @@ class Shop:
         self.process: subprocess.Popen[bytes] | None = None
         self.enter: list[str] = []
         """Words before the command that starts the node: to run it somewhere else, such as in a network namespace."""
+        self.module = "coopnode"
+        """What Python runs as the node."""
 
     @classmethod
     def new(cls, base: Path, name: str) -> Shop:
@@ -109,7 +111,7 @@ class Shop:
     def launch(self) -> None:
         """Start the node."""
         log = (self.home / "log.txt").open("ab")
-        command = [*self.enter, sys.executable, "-m", "coopnode", "--home", str(self.home), "run", "--verbose"]
+        command = [*self.enter, sys.executable, "-m", self.module, "--home", str(self.home), "run", "--verbose"]
         self.process = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         log.close()
 

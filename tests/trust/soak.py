@@ -2,7 +2,8 @@
 
 Weighs memory, open files, the write-ahead log and the data folder. Whatever grows is named, with its process. A history
 does grow: orders, votes and talk are kept for ever, so disk is held against what was done. One node is restarted now
-and then, so that the others lose links and find them again; it is weighed from its last start on.
+and then, so that the others lose links and find them again; it is weighed from its last start on. Another one has
+small caches (`cramped`), so that what is left of its growth tells a leak from a cache that is still filling.
 """
 
 from __future__ import annotations
@@ -19,6 +20,8 @@ from tests.e2e.shops import Shop, found_quickly, start_all, until
 from tests.trust.parts import Allowance, Figure
 
 NAMES = ("ash", "birch", "cedar", "elm")
+CRAMPED = "cedar"
+"""Is never restarted, and in no goal room."""
 ARTICLES = 200
 RESTART_EVERY = 40
 """Rounds from one restart of the last node to the next."""
@@ -167,6 +170,9 @@ class Life:
 def settle(folder: Path, names: Sequence[str]) -> Iterator[list[Shop]]:
     """Yield members of one co-op with their stock, and end them whatever happens."""
     shops = [Shop.quick(folder, name) for name in names]
+    for shop in shops:
+        if shop.home.name == CRAMPED:
+            shop.module = "tests.trust.cramped"
     try:
         start_all(shops)
         found_quickly(shops)
@@ -208,6 +214,8 @@ def run(allowance: Allowance) -> list[Figure]:
     }
     slopes = {f"{one.name} {kind}": one.slope(kind) for one in weighed for kind in one.kinds}
     log_mb = max((max(one.kinds["log"]) for one in weighed), default=0.0)
+    cramped = next((one.slope("memory") for one in weighed if one.name == CRAMPED), 0.0)
+    left_kb = cramped * 1_000 * allowance.seconds / 3_600 / life.rounds
     done = ", ".join(f"{count} {what}" for what, count in life.done.items())
     return [
         Figure(
@@ -215,9 +223,9 @@ def run(allowance: Allowance) -> list[Figure]:
             "flat memory and open files, bounded disk and write-ahead log",
             f"{len(NAMES)} nodes, {allowance.seconds / 60:.1f} min, {done}, {life.restarts} restarts: after"
             f" the warm-up at most {grew['memory']:+.1f} MB of memory, {grew['open files']:+.0f} files and"
-            f" {grew['disk']:+.1f} MB of disk; log {log_mb:.0f} MB",
+            f" {grew['disk']:+.1f} MB of disk; log {log_mb:.0f} MB; with small caches {left_kb:+.1f} kB a round",
             not wrong and bool(weighed),
-            {**slopes, "rounds": life.rounds},
+            {**slopes, "rounds": life.rounds, "cramped kB a round": left_kb},
             tuple(wrong),
         )
     ]
