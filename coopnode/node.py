@@ -291,11 +291,11 @@ class Node:
             log.info("enough members have answered: publishing")
             await self.begin_membership()
 
-    async def halt(self, why: str) -> None:
-        """Stop publishing: there is a twin."""
+    async def halt(self, why: str, instance: bytes | None) -> None:
+        """Stop publishing: there is a twin, of this *instance*."""
         if self.core.publisher.phase is not Phase.HALTED:
             log.warning("publishing has stopped: %s", why)
-            await self.write(self.core.publisher.halt, why)
+        await self.write(self.core.publisher.halt, why, instance)
 
     async def hear(self, data: bytes, link: Link) -> Head | None:
         """Take a head that came as part of an answer; return it when it is (still) the latest word."""

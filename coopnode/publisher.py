@@ -288,8 +288,10 @@ class Publisher:
         elif self.phase is Phase.WAITING:
             self.phase = Phase.BEHIND
 
-    def halt(self, tables: Tables, why: str) -> None:
-        """Stop publishing until the owner decides. Edits go on waiting."""
+    def halt(self, tables: Tables, why: str, twin: bytes | None = None) -> None:
+        """Stop publishing until the owner decides, and remember the instance of a *twin*. Edits go on waiting."""
+        if twin is not None:
+            lives.remember(tables.meta, lives.TWINS, twin)
         self.phase, self.why = Phase.HALTED, why
         tables.meta.set("halted", why.encode())
 

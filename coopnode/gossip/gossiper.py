@@ -88,7 +88,7 @@ class Home(Protocol):
     async def answered(self, member_id: bytes) -> None:
         """Note that a peer has told us what it knows of our own stream."""
 
-    async def halt(self, why: str) -> None:
+    async def halt(self, why: str, instance: bytes | None) -> None:
         """Stop publishing: there is a twin."""
 
 
@@ -223,7 +223,7 @@ class Gossiper:
         link.peer, link.instance = opened.identity.member_id, opened.instance
         link.opened_ms = self._core.world.now_ms()
         if link.peer == self._core.member_id:
-            await self._home.halt("another node of this member answered a call of this one")
+            await self._home.halt("another node of this member answered a call of this one", link.instance)
             return
         if link.url is not None:
             self.on_proved.append((link.url, link.peer))

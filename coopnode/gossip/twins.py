@@ -36,8 +36,8 @@ class Home(Protocol):
     async def read(self, function: Callable[Concatenate[Tables, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run on a reader thread."""
 
-    async def halt(self, why: str) -> None:
-        """Stop publishing: there is a twin."""
+    async def halt(self, why: str, instance: bytes) -> None:
+        """Stop publishing: there is a twin, of this *instance*."""
 
 
 class Twins:
@@ -93,5 +93,10 @@ class Twins:
             log.info("%r says that this node has a twin, and does not show it: %s", link, refused)
             return
         # An earlier run of our own is none, whoever has kept what it had signed.
-        if instance not in await self._home.read(lambda tables: lives.known(tables.meta, lives.RUNS)):
-            await self._home.halt("another node of this member is connected to the others")
+        # And a twin counts once: else a slow peer, or one that has kept the proof, would undo each takeover.
+        if instance not in await self._home.read(_settled):
+            await self._home.halt("another node of this member is connected to the others", instance)
+
+
+def _settled(tables: Tables) -> set[bytes]:
+    return lives.known(tables.meta, lives.RUNS) | lives.known(tables.meta, lives.TWINS)

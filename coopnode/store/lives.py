@@ -10,13 +10,15 @@ from coopnode.store.meta import Meta
 
 STORES = "store_nonces"
 RUNS = "instances"
+TWINS = "twin_instances"
+"""Runs of other copies for which this node has halted already."""
 NAME_BYTES = 8
 MOST = 512
 """Of each kind: those of before are forgotten."""
 
 
 def remember(meta: Meta, kind: str, name: bytes) -> None:
-    """Keep a name of *kind*, which is STORES or RUNS."""
+    """Keep a name of *kind*, which is STORES, RUNS or TWINS."""
     meta.set(kind, ((meta.get(kind) or b"") + name)[-MOST * NAME_BYTES :])
 
 

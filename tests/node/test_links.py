@@ -435,6 +435,23 @@ async def test_nobody_stops_a_node_by_saying_that_it_has_a_twin(place: Town, lon
         assert anna.phase is Phase.READY
 
 
+async def test_a_twin_that_is_shown_again_does_not_undo_a_takeover(place: Town, lonely: tuple[Live, Core]) -> None:
+    anna, core = lonely
+    await place.stop("anna")
+    shutil.copytree(place.path / "anna", place.path / "copy")
+    async with liar(core, await place.start("copy"), honest(core)) as peer:
+        shown = Twin(b"the copy", peer.session.shown)
+    await place.stop("copy")
+    anna = await place.start("anna")
+    async with liar(core, anna, honest(core)) as peer:
+        await peer.say(shown)
+        await until(lambda: anna.phase is Phase.HALTED, "for the twin to be believed")
+        await anna.do(desk.coop.takeover)
+        await peer.say(shown, Ping(1))
+        await until(lambda: any(isinstance(one, Pong) for one in peer.read), "for all of it to be taken")
+        assert anna.phase is Phase.READY
+
+
 async def test_an_old_answer_of_a_run_that_has_died_is_no_sign_of_life(
     place: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:

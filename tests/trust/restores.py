@@ -328,8 +328,9 @@ def play_processes(folder: Path) -> None:
         clone.cli("restore", str(folder / "anna.backup"))
         clone.start()
         nodes = (anna, clone)
-        until(lambda: any(one.op("status")["publishing"] == "halted" for one in nodes), "twins to find each other")
+        until(lambda: all(one.op("status")["publishing"] == "halted" for one in nodes), "twins to find each other")
         anna.kill()
+        same_frontiers([clone, *others])  # an owner takes seconds, and a takeover does not wait for the others
         clone.op("takeover")
         until(lambda: clone.op("status")["publishing"] == "ready", "the one that is left to go on")
         _check_stock(clone, 20)

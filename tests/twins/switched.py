@@ -292,6 +292,7 @@ DEFENCES: tuple[Defence, ...] = (
     *_in(
         "coopnode/gossip/twins.py",
         "node/test_links.py::",
+        (" | lives.known(tables.meta, lives.TWINS)", "", "test_a_twin_that_is_shown_again_does_not_undo_a_takeover"),
         (
             "twins.instance_shown(told.proof, core.need_membership().coop_id, core.keys.identity)",
             "told.instance",
