@@ -303,9 +303,8 @@ class Publisher:
         lives.remember(tables.meta, lives.RUNS, self.instance)
         self._restored = self._overridden = True
         self.why = ""
-        self.phase = Phase.WAITING
-        if self.targets:
-            self.phase = Phase.BEHIND
+        self.phase = Phase.BEHIND if self.targets else Phase.WAITING
+        self.caught_up(tables, membership)  # the later states may have come while it was halted
         self.settle(tables, membership)
 
     def caught_up(self, tables: Tables, membership: Membership | None) -> None:

@@ -387,6 +387,20 @@ def test_twins_halt_each_other_and_one_takes_over(trio: Net) -> None:
     never_twice(trio, "anna")
 
 
+def test_a_twin_that_has_fetched_the_later_state_while_halted_goes_on_at_its_takeover(trio: Net) -> None:
+    twins(trio)
+    trio.clock.tick()
+    trio.put("anna", {"flour": "of anna"})
+    trio.away.add("anna")
+    copy = trio["copy"]
+    assert copy.own_head is not None
+    trio.pull("copy", copy.own_head)
+    assert (copy.phase, copy.titles()) == (Phase.HALTED, {"flour": "of anna"})
+    # No peer is needed, and a node fetches nothing again that it has.
+    copy.core.write(copy.core.publisher.takeover, copy.core.membership)
+    assert copy.core.publisher.phase is Phase.READY
+
+
 def test_edits_wait_through_a_halt(trio: Net) -> None:
     anna = trio["anna"].core
     anna.write(anna.publisher.halt, "for a test")
