@@ -7,6 +7,7 @@ appears under its name only when it is whole.
 
 from __future__ import annotations
 
+import errno
 import logging
 import os
 import re
@@ -77,7 +78,8 @@ class Album:
                 make_durably(path.parent)
                 write_durably(path, small, mode=0o600)
             except OSError as error:
-                text = f"The picture could not be kept: {error.strerror}. Make room on the disk, and try again."
+                mend = "The disk fails: run `coopnode doctor`" if error.errno == errno.EIO else "Make room on the disk"
+                text = f"The picture could not be kept: {error.strerror}. {mend}, and try again."
                 raise NodeError(text, status=507, problem="no_space") from error
             if self._own_bytes is not None and is_new:
                 self._own_bytes += len(small)

@@ -95,6 +95,15 @@ def test_a_full_disk_is_named_and_leaves_the_others_pictures_shown(
     assert files(tmp_path) == []
 
 
+def test_a_disk_that_fails_is_not_called_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: object, **__: object) -> None:
+        raise OSError(errno.EIO, os.strerror(errno.EIO))
+
+    monkeypatch.setattr(albums, "write_durably", fail)
+    with pytest.raises(NodeError, match="The disk fails: run `coopnode doctor`"):
+        Album(tmp_path, most_bytes=250).add_own(drawn())
+
+
 def test_a_damaged_picture_is_healed_by_putting_it_there_again(tmp_path: Path) -> None:
     album = Album(tmp_path)
     name = album.add_own(drawn()).hex()
