@@ -206,7 +206,11 @@ class Hub:
     async def kill_worker(self) -> None:
         """Kill a process that answers buyers."""
         assert self.shop.process is not None
-        os.kill(_workers(self.shop.process.pid)[0], signal.SIGKILL)
+        node = self.shop.process.pid
+        before = _workers(node)
+        os.kill(before[0], signal.SIGKILL)
+        # Else the node would be asked whether it is well before it has noticed anything.
+        await asyncio.to_thread(until, lambda: set(_workers(node)) - set(before), "another worker to be started")
 
     async def kill_database(self) -> None:
         """Kill PostgreSQL's first process; start it again after a while."""
@@ -246,7 +250,12 @@ class Hub:
 def _workers(pid: int) -> list[int]:
     """Return the processes that answer buyers for the node *pid*. Linux alone."""
     children = Path(f"/proc/{pid}/task/{pid}/children").read_text("ascii").split()
-    return [int(one) for one in children if b"coopnode.server.worker" in Path(f"/proc/{one}/cmdline").read_bytes()]
+    found = []
+    for one in children:
+        with suppress(OSError):  # it has ended meanwhile
+            if b"coopnode.server.worker" in Path(f"/proc/{one}/cmdline").read_bytes():
+                found.append(int(one))
+    return found
 
 
 async def live(hub: Hub, buyers: Buyers, kinds: dict[str, str], seconds: float) -> dict[str, list[Death]]:
