@@ -5,7 +5,7 @@
 #   podman run -d --name coopnode -v coopnode:/data -p 127.0.0.1:8420:8420 coopnode
 #
 # Without a way to docker.io, take another image with Python 3.11 or later and its venv: --build-arg BASE=...
-# `make try-image` builds it on a bare Debian and runs it; tests/e2e/test_fresh.py carries these steps out without one.
+# `make try-image` builds it on a bare Debian and runs it; tests/e2e/test_container_image.py carries these steps out without one.
 
 ARG BASE=docker.io/library/python:3.13-slim
 FROM $BASE AS made

@@ -19,7 +19,7 @@ export PYTHONDONTWRITEBYTECODE :=
 
 BIN := $(VENV)/bin
 PYTEST := $(BIN)/python -m pytest
-RULES := tests/protocol tests/vectors
+RULES := tests/unit/protocol tests/conformance/vectors
 
 .PHONY: help
 help: ## list these targets
@@ -61,8 +61,7 @@ run: venv ## run the node of this machine's user (ARGS='--port 8421')
 
 .PHONY: test
 test: lint types coverage ## everything that must hold: lint, types, coverage of protocol/, all tests
-	@# The coverage has run the rules already. What fails in company is tried once more alone: tests/alone.py
-	$(PYTEST) --cache-clear --numprocesses=$(WORKERS) -m 'not long' $(RULES:%=--ignore=%) $(ARGS) || $(BIN)/python -m tests.alone
+	$(PYTEST) --cache-clear --numprocesses=$(WORKERS) -m 'not long' $(RULES:%=--ignore=%) $(ARGS)
 
 .PHONY: test-long
 test-long: venv ## what takes minutes: two versions in one co-op, a fresh machine, a node under attack
@@ -74,7 +73,7 @@ test-quick: venv ## the tests that need no processes and no patience
 
 .PHONY: test-postgres
 test-postgres: venv ## the tests of nodes, processes and pages once more, with every store in PostgreSQL (half an hour)
-	$(PYTEST) --numprocesses=$(WORKERS) --postgresql -m 'not long' tests/node tests/e2e tests/browser $(ARGS)
+	$(PYTEST) --numprocesses=$(WORKERS) --postgresql -m 'not long' tests/unit tests/e2e tests/browser $(ARGS)
 
 .PHONY: e2e
 e2e: venv ## the tests with real processes
@@ -82,7 +81,7 @@ e2e: venv ## the tests with real processes
 
 .PHONY: languages
 languages: venv ## bring the catalogues of the pages' languages up to date; what is new comes in empty
-	$(BIN)/python -m tests.languages
+	$(BIN)/python -m tests.tools.translations
 
 .PHONY: lint
 lint: venv ## ruff: rules and format
@@ -108,54 +107,54 @@ format: venv ## rewrite the code the way `make lint` wants it
 
 .PHONY: vectors
 vectors: venv ## write protocol/vectors/ anew; a changed vector is a changed protocol
-	$(BIN)/python -m tests.vectors.generate
+	$(BIN)/python -m tests.conformance.vectors.generate
 
 .PHONY: vectors-check
 vectors-check: venv ## fail if a vector would change
-	$(BIN)/python -m tests.vectors.generate --check
+	$(BIN)/python -m tests.conformance.vectors.generate --check
 
 .PHONY: check-model
 check-model: venv ## go through every state of the models of the voting rules (a minute; needs spin and gcc)
-	$(BIN)/python -m tests.model
+	$(BIN)/python -m tests.conformance.model_check
 
 .PHONY: try-api
 try-api: venv ## ask a node what its own OpenAPI document allows and forbids (minutes; ARGS='--max-examples 2000')
-	$(BIN)/python -m tests.api $(ARGS)
+	$(BIN)/python -m tests.fuzz.api $(ARGS)
 
 .PHONY: mutants
 mutants: venv ## plant bugs, one at a time: does the simulator find them? (minutes; ARGS='--only session')
-	$(BIN)/python -m tests.mutants --workers $(WORKERS) --json build/mutants.json $(ARGS)
+	$(BIN)/python -m tests.mutation.protocol --workers $(WORKERS) --json build/mutants.json $(ARGS)
 
 .PHONY: twins
 twins: venv ## switch off each defence of docs/threats.md: does its test fail? (minutes; ARGS='--only pictures')
-	$(BIN)/python -m tests.twins --workers $(WORKERS) --json build/twins.json $(ARGS)
+	$(BIN)/python -m tests.mutation.defenses --workers $(WORKERS) --json build/twins.json $(ARGS)
 
 .PHONY: check-minutes
 check-minutes: venv ## look for contradicting official pages in 100,000 runs full of lies and faults (ARGS='--runs 5000')
-	$(BIN)/python -m tests.checker $(ARGS)
+	$(BIN)/python -m tests.faults.consensus $(ARGS)
 
 .PHONY: try-orders
 try-orders: venv ## let shops buy from each other while nodes die, letters get lost and old disks come back (STEPS=100000)
-	$(BIN)/python -m tests.orders --steps $(STEPS) $(ARGS)
+	$(BIN)/python -m tests.faults.orders --steps $(STEPS) $(ARGS)
 
 .PHONY: trust
 trust: venv ## try what a node must survive, for as long as you like (TIME=30m); one report in build/trust/
-	$(BIN)/python -m tests.trust --time $(TIME) $(ARGS)
+	$(BIN)/python -m tests.faults --time $(TIME) $(ARGS)
 
 .PHONY: try-image
 try-image: venv ## build the container image on a bare Debian and run it (minutes; needs root, debootstrap and buildah)
-	$(BIN)/python -m tests.image $(ARGS)
+	$(BIN)/python -m tests.tools.container_image $(ARGS)
 
 .PHONY: lock
 lock: venv ## fix the latest versions of all packages, with their hashes: requirements.lock, docs/dependencies.md
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check uv
 	$(BIN)/uv pip compile setup.cfg --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-header --no-annotate --output-file requirements.lock
-	$(BIN)/python -m tests.dependencies
+	$(BIN)/python -m tests.tools.dependencies
 
 .PHONY: sbom
 sbom: venv ## write what a node is made of for programs (CycloneDX): build/sbom.json
 	@mkdir -p build
-	$(BIN)/python -m tests.dependencies build/sbom.json
+	$(BIN)/python -m tests.tools.dependencies build/sbom.json
 
 .PHONY: bench
 bench: venv ## measure the promises of docs/promises.md; results in build/bench/

@@ -1,4 +1,4 @@
-"""Measurements of the promises: `python -m benchmarks` prints a table and writes build/bench/*.json.
+"""Performance benchmarks. `python -m benchmarks` prints a table and writes build/bench/*.json.
 
-Every figure stands beside its floor, measured in the same run: the bare step that cannot be left out.
+Results are shown next to a baseline from the same run: the cost of the unavoidable underlying operation.
 """

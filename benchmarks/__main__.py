@@ -1,4 +1,4 @@
-"""Run the measurements: `python -m benchmarks [--only NAME] [--listings N] [--out FOLDER]`."""
+"""Run the benchmarks: `python -m benchmarks [--only NAME] [--listings N] [--out FOLDER]`."""
 
 from __future__ import annotations
 
@@ -9,114 +9,137 @@ import sys
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from benchmarks import small
-from benchmarks.buyers import answering, buyers, change_elsewhere
-from benchmarks.importing import importing
-from benchmarks.large import large as hub
-from benchmarks.live import live, overquota
-from benchmarks.matching import matching
-from benchmarks.minutes import minutes
-from benchmarks.orders import orders
-from benchmarks.purse import purse
-from benchmarks.reconnect import reconnect
-from benchmarks.relevance import relevance
-from benchmarks.replication import measure
-from benchmarks.searching import searching
-from benchmarks.shoppers import shoppers
-from benchmarks.sizes import sizes
-from benchmarks.stores import stores
-from benchmarks.table import Figure, save, show
-from benchmarks.trips import trips
+from benchmarks import microbenchmarks
+from benchmarks.csv_import import benchmark_csv_import
+from benchmarks.databases import benchmark_databases
+from benchmarks.governance import benchmark_governance
+from benchmarks.http_search import benchmark_change_propagation, benchmark_http_search, benchmark_in_process_search
+from benchmarks.large_hub import benchmark_large_hub as hub
+from benchmarks.matching import benchmark_matching
+from benchmarks.orders import benchmark_orders
+from benchmarks.propagation import benchmark_propagation, benchmark_quota_flood
+from benchmarks.reconnect import benchmark_reconnect
+from benchmarks.relevance import benchmark_relevance
+from benchmarks.replication import measure_replication
+from benchmarks.resource_usage import benchmark_resource_usage
+from benchmarks.results import BenchmarkResult, format_table, save_json
+from benchmarks.search import benchmark_search
+from benchmarks.shopping_lists import benchmark_shopping_lists
+from benchmarks.treasury import benchmark_treasury
+from benchmarks.trip_planning import benchmark_trip_planning
 
 
-def replication(count: int) -> Iterator[Figure]:
-    """Publishing and cold replication of *count* generated listings."""
-    report = measure(count)
+def benchmark_replication(count: int) -> Iterator[BenchmarkResult]:
+    """Measure publishing and cold replication of *count* generated listings."""
+    report = measure_replication(count)
     published, replicated, served = report["published"], report["replicated"], report["served"]
     params = {"listings": count, "listing_bytes": round(published["listing_bytes"])}
-    yield Figure("publish, durable", count / published["published_seconds"], "listings/s", None, "", params)
-    yield Figure("publish, searchable", count / published["searchable_seconds"], "listings/s", None, "", params)
-    floor = small.bare_replica(count)
-    what = "bare SQLite rows + bare tantivy, one process"
-    yield Figure("cold replication", count / replicated["seconds"], "listings/s", floor, what, params)
-    yield Figure("  verified and durable after", replicated["stored_seconds"], "s", None, "", params)
-    yield Figure("  searchable after", replicated["seconds"], "s", None, "", params)
-    yield Figure("  on the wire", replicated["wire_bytes"] / count, "bytes/listing", None, "", params)
-    yield Figure("  on disk", replicated["disk_bytes"] / count, "bytes/listing", None, "", params)
-    yield Figure("  receiver's peak memory", replicated["memory_mb"], "MB", None, "", params)
-    yield Figure("  sender's peak memory", served["memory_mb"], "MB", None, "", params)
-    yield Figure("  receiver's processor time", replicated["cpu_seconds"] / count * 1e6, "us/listing", None, "", params)
+    yield BenchmarkResult("publish, durable", count / published["published_seconds"], "listings/s", None, "", params)
+    yield BenchmarkResult(
+        "publish, searchable", count / published["searchable_seconds"], "listings/s", None, "", params
+    )
+    baseline = microbenchmarks.measure_bare_replication_rate(count)
+    baseline_label = "bare SQLite rows + bare tantivy, one process"
+    yield BenchmarkResult(
+        "cold replication", count / replicated["seconds"], "listings/s", baseline, baseline_label, params
+    )
+    yield BenchmarkResult("  verified and durable after", replicated["stored_seconds"], "s", None, "", params)
+    yield BenchmarkResult("  searchable after", replicated["seconds"], "s", None, "", params)
+    yield BenchmarkResult("  on the wire", replicated["wire_bytes"] / count, "bytes/listing", None, "", params)
+    yield BenchmarkResult("  on disk", replicated["disk_bytes"] / count, "bytes/listing", None, "", params)
+    yield BenchmarkResult("  receiver's peak memory", replicated["memory_mb"], "MB", None, "", params)
+    yield BenchmarkResult("  sender's peak memory", served["memory_mb"], "MB", None, "", params)
+    yield BenchmarkResult(
+        "  receiver's processor time", replicated["cpu_seconds"] / count * 1e6, "us/listing", None, "", params
+    )
 
 
-def growth(counts: Sequence[int]) -> Iterator[Figure]:
-    """How cold replication's cost a listing grows with their number: each beside the smallest."""
-    first: float | None = None
+def benchmark_replication_scaling(counts: Sequence[int]) -> Iterator[BenchmarkResult]:
+    """Measure the per-listing cost of cold replication at each catalog size, relative to the smallest."""
+    baseline: float | None = None
     for count in counts:
-        report = measure(count)
+        report = measure_replication(count)
         replicated, served = report["replicated"], report["served"]
-        cost = replicated["seconds"] / count * 1e6
+        cost_us = replicated["seconds"] / count * 1e6
         params = {"listings": count, "listings/s": round(count / replicated["seconds"])}
-        yield Figure("cold replication", cost, "us/listing", first, f"at {counts[0]:,}" if first else "", params)
-        yield Figure("  on the wire", replicated["wire_bytes"] / count, "bytes/listing", None, "", params)
-        yield Figure("  receiver's peak memory", replicated["memory_mb"], "MB", None, "", params)
-        yield Figure("  sender's memory while serving", served["serving_mb"], "MB", None, "", params)
-        yield Figure("  sender's peak memory, its import included", served["memory_mb"], "MB", None, "", params)
-        first = first or cost
+        yield BenchmarkResult(
+            "cold replication", cost_us, "us/listing", baseline, f"at {counts[0]:,}" if baseline else "", params
+        )
+        yield BenchmarkResult("  on the wire", replicated["wire_bytes"] / count, "bytes/listing", None, "", params)
+        yield BenchmarkResult("  receiver's peak memory", replicated["memory_mb"], "MB", None, "", params)
+        yield BenchmarkResult("  sender's memory while serving", served["serving_mb"], "MB", None, "", params)
+        yield BenchmarkResult(
+            "  sender's peak memory, its import included", served["memory_mb"], "MB", None, "", params
+        )
+        baseline = baseline or cost_us
 
 
-def slow(count: int) -> Iterator[Figure]:
-    """A receiver that runs for a tenth of the time: it gets everything, and its sender hoards nothing for it."""
-    fast, slowed = measure(count), measure(count, slowed=True)
+def benchmark_slow_receiver(count: int) -> Iterator[BenchmarkResult]:
+    """Check that a receiver throttled to 10 % gets every listing without the sender buffering for it."""
+    fast, throttled = measure_replication(count), measure_replication(count, throttled=True)
     params = {"listings": count, "load": round(os.getloadavg()[0], 1)}
-    seconds, floor = slowed["replicated"]["seconds"], fast["replicated"]["seconds"]
-    yield Figure("replication to a slow receiver", seconds, "s", floor, "s to one that is not held up", params)
-    yield Figure("  listings found there", slowed["replicated"]["found"], "listings", float(count), "sent", params)
-    rise = [one["served"]["serving_mb"] - one["served"]["resting_mb"] for one in (slowed, fast)]
-    yield Figure("  sender's memory rises by", rise[0], "MB", None, "", {**params, "with a quick one": round(rise[1])})
+    seconds, baseline = throttled["replicated"]["seconds"], fast["replicated"]["seconds"]
+    yield BenchmarkResult(
+        "replication to a slow receiver", seconds, "s", baseline, "s to one that is not held up", params
+    )
+    yield BenchmarkResult(
+        "  listings found there", throttled["replicated"]["found"], "listings", float(count), "sent", params
+    )
+    memory_growth_mb = [report["served"]["serving_mb"] - report["served"]["resting_mb"] for report in (throttled, fast)]
+    yield BenchmarkResult(
+        "  sender's memory rises by",
+        memory_growth_mb[0],
+        "MB",
+        None,
+        "",
+        {**params, "with a quick one": round(memory_growth_mb[1])},
+    )
 
 
-def suites(
-    count: int, large: int, heads: int, years: int, folder: Path | None = None, workers: int = 0
-) -> dict[str, Callable[[], Iterator[Figure]]]:
-    """Return the measurements by name."""
+def build_suites(
+    count: int, large_count: int, heads: int, years: int, directory: Path | None = None, workers: int = 0
+) -> dict[str, Callable[[], Iterator[BenchmarkResult]]]:
+    """Return the benchmark suites by name."""
 
-    def tries() -> Iterator[Figure]:
-        yield from small.tries(100_000)
-        yield from small.tries(large)
+    def benchmark_tries() -> Iterator[BenchmarkResult]:
+        yield from microbenchmarks.benchmark_trie_updates(100_000)
+        yield from microbenchmarks.benchmark_trie_updates(large_count)
 
     return {
-        "replication": lambda: replication(count),
-        "growth": lambda: growth([10_000, 100_000, large]),
-        "slow": lambda: slow(count),
-        "import": lambda: importing(count),
-        "reconnect": lambda: reconnect(heads),
-        "live": live,
-        "orders": orders,
-        "purse": lambda: purse(large),
-        "minutes": lambda: minutes(years),
-        "overquota": overquota,
-        "verification": small.verification,
-        "reading": small.reading,
-        "tries": tries,
-        "relevance": relevance,
-        "matching": matching,
-        "shoppers": shoppers,
-        "trips": trips,
-        "search": lambda: searching(count),
-        "buyers": lambda: buyers(count, folder, workers=workers),
-        "answering": lambda: answering(count, folder),
-        "change": change_elsewhere,
-        "sizes": lambda: sizes(count, folder),
-        "stores": lambda: stores(count, folder, workers),
-        "hub": lambda: hub(count, folder),
-        "hub-on-file": lambda: hub(count, folder, on_file=True),
-        "reads": lambda: small.reads_and_searches(min(count, 100_000)),
-        "http": lambda: iter([Figure("bare aiohttp JSON", small.bare_json(), "requests/s", None, "", {})]),
+        "replication": lambda: benchmark_replication(count),
+        "growth": lambda: benchmark_replication_scaling([10_000, 100_000, large_count]),
+        "slow": lambda: benchmark_slow_receiver(count),
+        "import": lambda: benchmark_csv_import(count),
+        "reconnect": lambda: benchmark_reconnect(heads),
+        "live": benchmark_propagation,
+        "orders": benchmark_orders,
+        "purse": lambda: benchmark_treasury(large_count),
+        "minutes": lambda: benchmark_governance(years),
+        "overquota": benchmark_quota_flood,
+        "verification": microbenchmarks.benchmark_head_verification,
+        "reading": microbenchmarks.benchmark_record_verification,
+        "tries": benchmark_tries,
+        "relevance": benchmark_relevance,
+        "matching": benchmark_matching,
+        "shoppers": benchmark_shopping_lists,
+        "trips": benchmark_trip_planning,
+        "search": lambda: benchmark_search(count),
+        "buyers": lambda: benchmark_http_search(count, directory, workers=workers),
+        "answering": lambda: benchmark_in_process_search(count, directory),
+        "change": benchmark_change_propagation,
+        "sizes": lambda: benchmark_resource_usage(count, directory),
+        "stores": lambda: benchmark_databases(count, directory, workers),
+        "hub": lambda: hub(count, directory),
+        "hub-on-file": lambda: hub(count, directory, use_sqlite=True),
+        "reads": lambda: microbenchmarks.benchmark_reads(min(count, 100_000)),
+        "http": lambda: iter(
+            [BenchmarkResult("bare aiohttp JSON", microbenchmarks.measure_bare_http_rate(), "requests/s", None, "", {})]
+        ),
     }
 
 
 def main() -> None:
-    """Measure, print a table, write JSON."""
+    """Run the selected suites, print a table and write JSON results."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", action="append", help="a measurement by name; may be given more than once")
     parser.add_argument("--listings", type=int, default=100_000)
@@ -133,24 +156,24 @@ def main() -> None:
     )
     parser.add_argument("--out", type=Path, default=Path("build/bench"))
     arguments = parser.parse_args()
-    found = suites(
+    suites = build_suites(
         arguments.listings, arguments.large, arguments.heads, arguments.years, arguments.folder, arguments.workers
     )
-    unknown = set(arguments.only or ()) - set(found)
+    unknown = set(arguments.only or ()) - set(suites)
     if unknown:
-        parser.error(f"no such measurement: {', '.join(sorted(unknown))}; there are: {', '.join(found)}")
-    everything: list[Figure] = []
-    for name, run in found.items():
+        parser.error(f"no such measurement: {', '.join(sorted(unknown))}; there are: {', '.join(suites)}")
+    all_figures: list[BenchmarkResult] = []
+    for name, run in suites.items():
         if arguments.only and name not in arguments.only:
             continue
         print(f"measuring {name} ...", file=sys.stderr, flush=True)
-        figures: list[Figure] = []
+        figures: list[BenchmarkResult] = []
         for figure in run():
             figures.append(figure)
-            save(figures, arguments.out / f"{name}.json")  # some take an hour
-        everything.extend(figures)
+            save_json(figures, arguments.out / f"{name}.json")  # Save as we go; some suites take an hour.
+        all_figures.extend(figures)
     print(f"Python {platform.python_version()}, {platform.machine()}")
-    print(show(everything))
+    print(format_table(all_figures))
 
 
 if __name__ == "__main__":

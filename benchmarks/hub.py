@@ -1,6 +1,6 @@
-"""A node that holds the catalogues of a hundred members, written into its store directly: to replicate them takes long.
+"""A node with 100 members' catalogs, written directly to its database because replicating them is slow.
 
-The store, its signatures, the index and the server are the real ones: `python -m benchmarks.hub FOLDER` serves it.
+The database, signatures, index and server are real. `python -m benchmarks.hub FOLDER` serves the node.
 """
 
 from __future__ import annotations
@@ -11,95 +11,104 @@ import sys
 from itertools import islice
 from pathlib import Path
 
-from benchmarks.crowd import WORLD, charter, make
-from benchmarks.listings import Generator
-from benchmarks.worker import memory_mb, run, say, searchable
-from coopnode import keystore
-from coopnode.catalog.follower import Follower
-from coopnode.core import Core, open_core
-from coopnode.folder import Folder, Lock
-from coopnode.ingest import head_slot
-from coopnode.node import Node
-from coopnode.store import Tables
-from protocol import head as heads
-from protocol import records, signing
-from protocol.head import NO_HASH, Stream, Version
-from protocol.items import ItemKind
-from protocol.limits import MAX_FOUNDERS, STREAM_PUBLIC
-from protocol.records import LISTING, PROFILE, PROFILE_KEY, STOCK
+from benchmarks.coop_builder import ENV, create_charter, create_data_dir
+from benchmarks.listing_generator import ListingGenerator
+from benchmarks.worker import get_peak_memory_mb, report_to_parent, serve_while, wait_until_indexed
+from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.common.data_dir import DataDirectory, DirectoryLock
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext, open_context
+from coopnode.core.ingest.pipeline import get_head_slot
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import ZERO_HASH, StreamId, StreamVersion
+from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.limits import MAX_FOUNDERS, STREAM_PUBLIC
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
 
 SEED = 5
 
 
-def fill(path: Path, count: int, members: int = MAX_FOUNDERS) -> None:
-    """Make a node of one member in a co-op of so many, which holds *count* listings of all of them, indexed."""
-    chance, listings = random.Random(7), Generator(SEED).listings(count)
-    keys = [make(path, "Hub")] + [keystore.create(WORLD.random_bytes)[0] for _ in range(members - 1)]
-    coop_id, bundle = charter(keys)
-    core, lock = open_core(Folder(path), WORLD, None)
-    core.write(core.adopt_genesis, bundle, coop_id)
-    for number, one in enumerate(keys):
-        place = {"lat_e7": chance.randrange(10_000_000), "lon_e7": 0}
-        ops = {
+def populate_hub(path: Path, count: int, members: int = MAX_FOUNDERS) -> None:
+    """Create a node that stores and indexes *count* listings, spread over *members* members."""
+    rng, listings = random.Random(7), ListingGenerator(SEED).generate_listings(count)
+    keys = [create_data_dir(path, "Hub")] + [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(members - 1)]
+    coop_id, bundle = create_charter(keys)
+    core, lock = open_context(DataDirectory(path), ENV, None)
+    core.write(core.import_genesis, bundle, coop_id)
+    for number, member_keys in enumerate(keys):
+        location = {"lat_e7": rng.randrange(10_000_000), "lon_e7": 0}
+        deltas = {
             LISTING: dict(islice(listings, count // members)),
-            PROFILE: {PROFILE_KEY: records.write(PROFILE, PROFILE_KEY, {"name": f"Shop {number}", "place": place})},
+            PROFILE: {
+                PROFILE_KEY: records.encode_record(PROFILE, PROFILE_KEY, {"name": f"Shop {number}", "place": location})
+            },
         }
-        ops[STOCK] = {
-            (place_key := records.stock_key(sku.decode())): records.write(
-                STOCK, place_key, {"said_ms": 1, "quantity_milli": 1_000 * chance.randrange(3)}
+        deltas[STOCK] = {
+            (stock_key := records.make_stock_key(sku.decode())): records.encode_record(
+                STOCK, stock_key, {"said_ms": 1, "quantity_milli": 1_000 * rng.randrange(3)}
             )
-            for sku in ops[LISTING]
+            for sku in deltas[LISTING]
         }
-        core.write(put, core, one, coop_id, ops)
-    follower = Follower(core.folder.index, core.store)
-    follower.catch_up_now()
-    follower.index.close()
-    core.store.close()
+        core.write(store_catalog, core, member_keys, coop_id, deltas)
+    indexer = SearchIndexer(core.data_dir.index, core.database)
+    indexer.catch_up_sync()
+    indexer.index.close()
+    core.database.close()
     lock.release()
 
 
-def put(tables: Tables, core: Core, keys: keystore.Keys, coop_id: bytes, ops: dict[str, dict[bytes, bytes]]) -> None:
-    """Take over a member's catalogue as if it had come by the network."""
-    stream = Stream(keys.identity.member_id, STREAM_PUBLIC)
-    held, _ = tables.catalogue.apply(tables.catalogue.open_stream(stream), ops)
-    total = held.summaries.values()
-    body = heads.body(
+def store_catalog(
+    tables: Transaction,
+    core: NodeContext,
+    keys: keystore.MemberKeys,
+    coop_id: bytes,
+    deltas: dict[str, dict[bytes, bytes]],
+) -> None:
+    """Store a member's catalog as if it had been replicated."""
+    stream = StreamId(keys.identity.member_id, STREAM_PUBLIC)
+    stream_state, _ = tables.catalogs.apply_deltas(tables.catalogs.get_or_create_stream(stream), deltas)
+    summaries = stream_state.local_summaries.values()
+    body = catalog_head.encode_head_body(
         stream=stream,
-        version=Version(0, WORLD.now_us()),
+        version=StreamVersion(0, ENV.now_us()),
         instance=core.publisher.instance,
-        prev=NO_HASH,
-        state_root=held.root,
-        record_count=sum(one.count for one in total),
-        record_bytes=sum(one.size for one in total),
+        prev=ZERO_HASH,
+        state_root=stream_state.root,
+        record_count=sum(summary.count for summary in summaries),
+        record_bytes=sum(summary.size for summary in summaries),
         since_rev=0,
-        ops_root=NO_HASH,
+        ops_root=ZERO_HASH,
         ops_count=0,
         ops_bytes=0,
     )
-    data = signing.sign(heads.WHAT, coop_id, body, keys.signing_seed).to_bytes()
-    head = heads.read(data)
-    tables.items.put(ItemKind.HEAD, head_slot(head), head.head_id, stream.member_id, data, WORLD.now_ms())
-    tables.catalogue.set_head(held, data)
+    data = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, keys.signing_seed).to_bytes()
+    head = catalog_head.decode_head(data)
+    tables.gossip_items.save(ItemKind.HEAD, get_head_slot(head), head.head_id, stream.member_id, data, ENV.now_ms())
+    tables.catalogs.set_head(stream_state, data)
 
 
-def serve(core: Core, lock: Lock) -> None:
-    """Run a node that has been filled, say where it is once all can be found, and end with the input."""
+def serve(core: NodeContext, lock: DirectoryLock) -> None:
+    """Run a populated node, print its URL once everything is searchable, and stop when stdin closes."""
 
-    async def work(node: Node) -> None:
-        while node.follower.done_seq < 0:
+    async def serve_until_eof(node: NodeRuntime) -> None:
+        while node.indexer.searchable_seq < 0:
             await asyncio.sleep(0.05)
-        await searchable(node)
-        say(url=node.url, memory_mb=memory_mb())
+        await wait_until_indexed(node)
+        report_to_parent(url=node.url, memory_mb=get_peak_memory_mb())
         await asyncio.to_thread(sys.stdin.read)
         raise asyncio.CancelledError
 
-    asyncio.run(run(core, work))
+    asyncio.run(serve_while(core, serve_until_eof))
     lock.release()
 
 
 def main() -> None:
-    """Serve the node in the folder that is named."""
-    serve(*open_core(Folder(Path(sys.argv[1])), WORLD, None))
+    """Serve the node in the directory given on the command line."""
+    serve(*open_context(DataDirectory(Path(sys.argv[1])), ENV, None))
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
-"""Is the first thing that answers a line of a shopping list the one that was meant?
+"""Measure how often the top match for a shopping-list line is the intended product.
 
-The judged questions are the lines, but for half-typed words: a list is written to its end. Besides them there are lines
-for what the shops do not have: nobody should be sent there for those.
+The lines are the judged queries, except prefix queries, plus products that no shop sells, which should match nothing.
 """
 
 from __future__ import annotations
@@ -11,17 +10,17 @@ import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from benchmarks.judged.products import Product, products
-from benchmarks.judged.questions import WANTED, questions
-from benchmarks.table import Figure
-from coopnode.catalog.ground import Ground
-from coopnode.catalog.index import SearchIndex
-from coopnode.catalog.wish import Wish
-from coopnode.shopping.fitting import Fit, Hit, fit
-from coopnode.shopping.matching import candidates
-from protocol.encoding import encode
+from benchmarks.datasets.products import JudgedProduct, load_products
+from benchmarks.datasets.queries import RELEVANT, load_queries
+from benchmarks.results import BenchmarkResult
+from coopnode.catalog.models import SearchQuery
+from coopnode.catalog.search.index import SearchIndex
+from coopnode.catalog.search.ranking_context import RankingContext
+from coopnode.protocol.encoding import encode
+from coopnode.shopping.match_scoring import MatchCandidate, MatchScore, score_hits
+from coopnode.shopping.matching import retrieve_candidates
 
-ABSENT = (
+UNAVAILABLE_PRODUCTS = (
     *("passport photo", "printer toner", "concrete mixer", "guitar strings", "hdmi cable", "usb stick", "sim card"),
     *(
         "unicorn",
@@ -38,55 +37,68 @@ ABSENT = (
     *("skateboard", "trousers", "raincoat", "postcard", "cement", "laptop charger", "car wax", "wheelbarrow"),
     "diesel",
 )
-"""No shop of the judged ones has any of these."""
-_SURE = 90
-NOTHING = -1
+"""Products that are not in the judged catalog."""
+_HIGH_CONFIDENCE = 90
+NO_MATCH = -1
 
 
-def matching() -> Iterator[Figure]:
-    """Share of lines whose first match is right, and how far the confidence can be trusted."""
-    shelf = products()
-    judged = [one for one in questions(shelf) if one.kind != "begun"]
-    with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as folder:
-        index, numbers = _filled(shelf, Path(folder))
-        began = time.process_time()
-        found = [(one, *_first(index, numbers, shelf, one.text)) for one in judged]
-        spent = (time.process_time() - began) / len(judged) * 1_000
-        absent = [_first(index, numbers, shelf, text) for text in ABSENT]
-    params = {"lines": len(judged), "products": len(shelf)}
-    right = [(fitted, one.grades.get(number) == WANTED) for one, number, fitted, _ in found]
-    yield _share("the first match is right", [good for _, good in right], params)
-    plain = [one.grades.get(first) == WANTED for one, _, _, first in found]
-    yield _share("  in the order of the search alone", plain, {})
-    sure = [good for fitted, good in right if fitted is not None and fitted.confidence >= _SURE]
-    yield _share(f"  where the confidence is {_SURE} % or more", sure, {"lines": len(sure)})
-    silent = [fitted is None or not fitted.is_sure for _, fitted, _ in absent]
-    yield _share("nothing is offered for what nobody has", silent, {"lines": len(ABSENT)})
-    yield Figure("processor time", spent, "ms/line", None, "", {})
+def benchmark_matching() -> Iterator[BenchmarkResult]:
+    """Measure the share of correct top matches and the reliability of the confidence score."""
+    all_products = load_products()
+    judged = [query for query in load_queries(all_products) if query.kind != "begun"]
+    with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory:
+        index, numbers = _build_index(all_products, Path(directory))
+        started = time.process_time()
+        results = [(query, *_find_top_match(index, numbers, all_products, query.text)) for query in judged]
+        cpu_ms_per_line = (time.process_time() - started) / len(judged) * 1_000
+        absent = [_find_top_match(index, numbers, all_products, text) for text in UNAVAILABLE_PRODUCTS]
+    params = {"lines": len(judged), "products": len(all_products)}
+    outcomes = [(score, query.grades.get(number) == RELEVANT) for query, number, score, _ in results]
+    yield _percentage_figure("the first match is right", [is_correct for _, is_correct in outcomes], params)
+    search_only = [query.grades.get(first) == RELEVANT for query, _, _, first in results]
+    yield _percentage_figure("  in the order of the search alone", search_only, {})
+    confident = [
+        is_correct for score, is_correct in outcomes if score is not None and score.confidence >= _HIGH_CONFIDENCE
+    ]
+    yield _percentage_figure(
+        f"  where the confidence is {_HIGH_CONFIDENCE} % or more", confident, {"lines": len(confident)}
+    )
+    rejected = [score is None or not score.is_confident for _, score, _ in absent]
+    yield _percentage_figure("nothing is offered for what nobody has", rejected, {"lines": len(UNAVAILABLE_PRODUCTS)})
+    yield BenchmarkResult("processor time", cpu_ms_per_line, "ms/line", None, "", {})
 
 
-def _share(name: str, good: Sequence[bool], params: dict[str, int]) -> Figure:
-    return Figure(name, 100 * sum(good) / len(good), "%", None, "", params)
+def _percentage_figure(name: str, outcomes: Sequence[bool], params: dict[str, int]) -> BenchmarkResult:
+    return BenchmarkResult(name, 100 * sum(outcomes) / len(outcomes), "%", None, "", params)
 
 
-def _filled(shelf: Sequence[Product], folder: Path) -> tuple[SearchIndex, dict[tuple[bytes, str], int]]:
-    """Index all products; every thousand of them are a seller's, as some article numbers are used by several."""
-    index = SearchIndex(folder)
+def _build_index(
+    all_products: Sequence[JudgedProduct], directory: Path
+) -> tuple[SearchIndex, dict[tuple[bytes, str], int]]:
+    """Index the products in batches of 1,000 per seller, because some SKUs are not unique."""
+    index = SearchIndex(directory)
     numbers: dict[tuple[bytes, str], int] = {}
-    for start in range(0, len(shelf), 1_000):
-        seller, part = (start // 1_000).to_bytes(20), shelf[start : start + 1_000]
-        index.put(seller, [(one.sku.encode(), encode(one.listing)) for one in part], fresh=True)
-        numbers |= {(seller, one.sku): start + place for place, one in enumerate(part)}
+    for start in range(0, len(all_products), 1_000):
+        seller, batch = (start // 1_000).to_bytes(20), all_products[start : start + 1_000]
+        index.add_listings(seller, [(product.sku.encode(), encode(product.listing)) for product in batch], is_new=True)
+        numbers |= {(seller, product.sku): start + offset for offset, product in enumerate(batch)}
     index.commit(1)
     return index, numbers
 
 
-def _first(
-    index: SearchIndex, numbers: dict[tuple[bytes, str], int], shelf: Sequence[Product], text: str
-) -> tuple[int, Fit | None, int]:
-    """Return the product that comes first, how it fits, and the one that the search alone would put there."""
-    found = candidates(lambda wish: index.find(wish, Ground()), Wish(f"{text} ", facets=False))
-    there = [numbers[one.offer.member_id, one.offer.sku] for one in found]
-    hits = [Hit(shelf[at].listing, one.offer.points) for at, one in zip(there, found, strict=True)]
-    fits = fit(text, hits)
-    return (there[fits[0].place], fits[0], there[0]) if fits else (NOTHING, None, NOTHING)
+def _find_top_match(
+    index: SearchIndex, numbers: dict[tuple[bytes, str], int], all_products: Sequence[JudgedProduct], text: str
+) -> tuple[int, MatchScore | None, int]:
+    """Return the top product, its match score, and the top product by search ranking alone."""
+    matches = retrieve_candidates(
+        lambda query: index.search_products(query, RankingContext()), SearchQuery(f"{text} ", facets=False)
+    )
+    product_numbers = [numbers[candidate.offer.member_id, candidate.offer.sku] for candidate in matches]
+    hits = [
+        MatchCandidate(all_products[number].listing, candidate.offer.score)
+        for number, candidate in zip(product_numbers, matches, strict=True)
+    ]
+    scores = score_hits(text, hits)
+    return (
+        (product_numbers[scores[0].hit_index], scores[0], product_numbers[0]) if scores else (NO_MATCH, None, NO_MATCH)
+    )

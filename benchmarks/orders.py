@@ -1,6 +1,6 @@
-"""Orders between two real nodes, every step durable; and letters for a member whose node is away.
+"""Benchmark durable order processing between two real nodes, and message relay for an offline member.
 
-The nodes are processes, told what to do over their control sockets; how far they are is read from their databases.
+The node processes are driven over their control sockets; progress is read from their databases.
 """
 
 from __future__ import annotations
@@ -15,183 +15,191 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 
-from benchmarks.crowd import found
-from benchmarks.live import Member, quantile
-from benchmarks.table import Figure
+from benchmarks.coop_builder import create_coop
+from benchmarks.propagation import NodeProcess, quantile
+from benchmarks.results import BenchmarkResult
 
-ORDERS, ALONE, LETTERS = 2_000, 200, 10_000
-LANES = 16
-"""So many commands at a time: as many buyers."""
-PATIENCE_SECONDS = 600.0
-ARTICLE = {"title": "Flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700}
-AGREED = {"most_minor": 10_000, "currency": "EUR"}
-LETTER_BYTES = 500
-TIMES = "SELECT at_ms FROM letter WHERE thread = ? ORDER BY id"
-"""Asked, quoted, ordered, accepted: when each was written or came."""
+ORDERS, SEQUENTIAL_ORDERS, MESSAGES = 2_000, 200, 10_000
+CONCURRENCY = 16
+"""Number of concurrent commands, each standing for one buyer."""
+TIMEOUT_S = 600.0
+FLOUR_LISTING = {"title": "Flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700}
+PRICE_LIMIT = {"most_minor": 10_000, "currency": "EUR"}
+MESSAGE_BYTES = 500
+EVENT_TIMES_SQL = "SELECT at_ms FROM letter WHERE thread = ? ORDER BY id"
+"""Selects when the request, quote, order and acceptance were written or received."""
 
 
-def orders(count: int = ORDERS, letters: int = LETTERS) -> Iterator[Figure]:
-    """Orders a second and how long one takes; letters kept for an absent member."""
+def benchmark_orders(count: int = ORDERS, message_count: int = MESSAGES) -> Iterator[BenchmarkResult]:
+    """Measure order throughput and latency, and relay throughput for an offline member."""
     params = {"orders": count, "load": round(os.getloadavg()[0], 1)}
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base, ExitStack() as stack:
-        members = _start(stack, found(Path(base), 2))
-        took, alone = asyncio.run(_trade(members, count))
-        floor = bare_rows(Path(base), count)
-        yield Figure(
-            "orders, asked to accepted", count / took, "orders/s", floor, "the same rows in bare SQLite", params
+        members = _start_nodes(stack, create_coop(Path(base), 2))
+        elapsed_s, latencies_ms = asyncio.run(_place_orders(members, count))
+        baseline = measure_bare_order_rate(Path(base), count)
+        yield BenchmarkResult(
+            "orders, asked to accepted", count / elapsed_s, "orders/s", baseline, "the same rows in bare SQLite", params
         )
-        for share, name in ((0.5, "p50"), (0.99, "p99")):
-            yield Figure(f"  one alone, ordered to accepted, {name}", quantile(alone, share), "ms", None, "", params)
-    params = {"letters": letters, "load": round(os.getloadavg()[0], 1)}
+        for fraction, name in ((0.5, "p50"), (0.99, "p99")):
+            yield BenchmarkResult(
+                f"  one alone, ordered to accepted, {name}", quantile(latencies_ms, fraction), "ms", None, "", params
+            )
+    params = {"letters": message_count, "load": round(os.getloadavg()[0], 1)}
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base, ExitStack() as stack:
-        members = _start(stack, found(Path(base), 3))
-        kept, delivered, memory_mb = asyncio.run(_absent(stack, members, letters))
-        yield Figure("letters for an absent member, kept", letters / kept, "letters/s", None, "", params)
-        yield Figure("  delivered on its return after", delivered, "s", None, "", params)
-        yield Figure("  relay's peak memory", memory_mb, "MB", None, "", params)
+        members = _start_nodes(stack, create_coop(Path(base), 3))
+        relayed_s, delivered_s, memory_mb = asyncio.run(_message_offline_member(stack, members, message_count))
+        yield BenchmarkResult(
+            "letters for an absent member, kept", message_count / relayed_s, "letters/s", None, "", params
+        )
+        yield BenchmarkResult("  delivered on its return after", delivered_s, "s", None, "", params)
+        yield BenchmarkResult("  relay's peak memory", memory_mb, "MB", None, "", params)
 
 
-def _start(stack: ExitStack, paths: list[Path]) -> list[Member]:
+def _start_nodes(stack: ExitStack, paths: list[Path]) -> list[NodeProcess]:
     members = []
     for path in paths:
-        members.append(Member(path))
-        stack.callback(members[-1].end)
+        members.append(NodeProcess(path))
+        stack.callback(members[-1].kill)
     for member in members:
-        member.wait()
+        member.wait_until_started()
     return members
 
 
-async def _trade(members: list[Member], count: int) -> tuple[float, list[float]]:
-    """Let one member buy of the other: first many at once, then one after the other."""
+async def _place_orders(members: list[NodeProcess], count: int) -> tuple[float, list[float]]:
+    """Place orders concurrently, then sequentially; return the concurrent time and sequential latencies."""
     buyer, seller = members
-    await _ready(members)
-    await seller.op("stock.add", sku="flour", listing=ARTICLE, quantity_milli=10**12)
-    await _known(buyer, seller)
+    await _wait_until_ready(members)
+    await seller.call("stock.add", sku="flour", listing=FLOUR_LISTING, quantity_milli=10**12)
+    await _wait_for_listing(buyer, seller)
 
-    async def buy() -> str:
-        answer = await buyer.op("order.buy", member=seller.member, items=[["flour", 2]], agreed=AGREED)
-        return str(answer["thread"])
+    async def place_order() -> str:
+        response = await buyer.call("order.buy", member=seller.member_id, items=[["flour", 2]], agreed=PRICE_LIMIT)
+        return str(response["thread"])
 
-    def accepted() -> int:
-        return _number(buyer, "SELECT count(*) FROM trade WHERE side = 'buyer' AND status = 'accepted'")
+    def count_accepted() -> int:
+        return _query_count(buyer, "SELECT count(*) FROM trade WHERE side = 'buyer' AND status = 'accepted'")
 
-    await buy()
-    await _until(lambda: accepted() == 1)
-    began = time.monotonic()
-    await _in_lanes(buy, count)
-    await _until(lambda: accepted() == count + 1)
-    took = time.monotonic() - began
-    alone = []
-    for _ in range(ALONE):
-        thread = bytes.fromhex(await buy())
-        await _until(lambda thread=thread: len(_rows(buyer, TIMES, thread)) == 4)  # type: ignore[misc]
-        _, _, ordered_ms, accepted_ms = _rows(buyer, TIMES, thread)
-        alone.append(float(accepted_ms - ordered_ms))
+    await place_order()
+    await _wait_until(lambda: count_accepted() == 1)
+    started = time.monotonic()
+    await _run_concurrently(place_order, count)
+    await _wait_until(lambda: count_accepted() == count + 1)
+    elapsed_s = time.monotonic() - started
+    latencies_ms = []
+    for _ in range(SEQUENTIAL_ORDERS):
+        thread_id = bytes.fromhex(await place_order())
+        await _wait_until(lambda thread_id=thread_id: len(_query_column(buyer, EVENT_TIMES_SQL, thread_id)) == 4)  # type: ignore[misc]
+        _, _, ordered_ms, accepted_ms = _query_column(buyer, EVENT_TIMES_SQL, thread_id)
+        latencies_ms.append(float(accepted_ms - ordered_ms))
     for member in members:
         await member.close()
-    return took, sorted(alone)
+    return elapsed_s, sorted(latencies_ms)
 
 
-async def _absent(stack: ExitStack, members: list[Member], count: int) -> tuple[float, float, float]:
-    """Write to a member that is away, and let it come back."""
-    writer, relay, away = members
-    await _ready(members)
-    await away.op("stock.add", sku="flour", listing=ARTICLE, quantity_milli=10**12)
-    await _known(writer, away)
-    await away.close()
-    away.end()
+async def _message_offline_member(
+    stack: ExitStack, members: list[NodeProcess], count: int
+) -> tuple[float, float, float]:
+    """Send messages to an offline member, then restart it and wait for delivery."""
+    sender, relay, offline = members
+    await _wait_until_ready(members)
+    await offline.call("stock.add", sku="flour", listing=FLOUR_LISTING, quantity_milli=10**12)
+    await _wait_for_listing(sender, offline)
+    await offline.close()
+    offline.kill()
 
-    async def ask() -> None:
-        await writer.op("order.buy", member=away.member, items=[["flour", 2]])
+    async def request_quote() -> None:
+        await sender.call("order.buy", member=offline.member_id, items=[["flour", 2]])
 
-    began = time.monotonic()
-    await _in_lanes(ask, count)
-    await _until(lambda: _number(relay, "SELECT count(*) FROM relayed") == count)
-    kept = time.monotonic() - began
-    began = time.monotonic()
-    back = Member(away.path)
-    stack.callback(back.end)
-    back.wait()
-    await _until(lambda: _number(back, "SELECT count(*) FROM trade WHERE side = 'seller'") == count)
-    delivered = time.monotonic() - began
-    for member in (writer, relay):
+    started = time.monotonic()
+    await _run_concurrently(request_quote, count)
+    await _wait_until(lambda: _query_count(relay, "SELECT count(*) FROM relayed") == count)
+    relayed_s = time.monotonic() - started
+    started = time.monotonic()
+    restarted = NodeProcess(offline.path)
+    stack.callback(restarted.kill)
+    restarted.wait_until_started()
+    await _wait_until(lambda: _query_count(restarted, "SELECT count(*) FROM trade WHERE side = 'seller'") == count)
+    delivered_s = time.monotonic() - started
+    for member in (sender, relay):
         await member.close()
-    return kept, delivered, _peak_mb(relay)
+    return relayed_s, delivered_s, _read_peak_memory_mb(relay)
 
 
-async def _ready(members: list[Member]) -> None:
-    """Wait until all publish, and know where letters to the others go."""
+async def _wait_until_ready(members: list[NodeProcess]) -> None:
+    """Wait until every node can publish and has the contact records of the others."""
     for member in members:
-        await member.open()
+        await member.connect()
     contacts = "SELECT count(*) FROM item WHERE kind = 'statements' AND topic = CAST('contact' AS BLOB)"
     for member in members:
-        while (await member.op("status"))["publishing"] != "ready":
+        while (await member.call("status"))["publishing"] != "ready":
             await asyncio.sleep(0.1)
-        await _until(lambda member=member: _number(member, contacts) >= len(members))  # type: ignore[misc]
-    # Relays are chosen a few seconds after the start, among those whose contacts have come.
-    await _until(lambda: all(_relays(one, members) for one in members))
+        await _wait_until(lambda member=member: _query_count(member, contacts) >= len(members))  # type: ignore[misc]
+    # Relays are chosen a few seconds after startup, from the contacts received by then.
+    await _wait_until(lambda: all(_has_relay_contacts(member, members) for member in members))
 
 
-def _relays(one: Member, members: list[Member]) -> bool:
-    """Whether a member's contact names relays; with two members there is nobody between them."""
-    wanted = min(3, len(members) - 1)
-    found = _rows(one, "SELECT data FROM item WHERE kind = 'statements' AND topic = CAST('contact' AS BLOB)")
-    return sum(sum(bytes.fromhex(other.member) in data[84:] for other in members) > wanted for data in found) == len(
-        members
+def _has_relay_contacts(member: NodeProcess, members: list[NodeProcess]) -> bool:
+    """Return whether all contact records that this member holds name their relays."""
+    relay_count = min(3, len(members) - 1)
+    contacts = _query_column(
+        member, "SELECT data FROM item WHERE kind = 'statements' AND topic = CAST('contact' AS BLOB)"
     )
+    return sum(
+        sum(bytes.fromhex(other.member_id) in data[84:] for other in members) > relay_count for data in contacts
+    ) == len(members)
 
 
-async def _known(buyer: Member, seller: Member) -> None:
-    while not (await buyer.op("search", text="flour"))["listings"]:
+async def _wait_for_listing(buyer: NodeProcess, seller: NodeProcess) -> None:
+    while not (await buyer.call("search", text="flour"))["listings"]:
         await asyncio.sleep(0.05)
 
 
-async def _in_lanes(work: Callable[[], Any], count: int) -> None:
-    async def lane(place: int) -> None:
-        for _ in range(place, count, LANES):
+async def _run_concurrently(work: Callable[[], Any], count: int) -> None:
+    async def run_worker(offset: int) -> None:
+        for _ in range(offset, count, CONCURRENCY):
             await work()
 
-    await asyncio.gather(*map(lane, range(LANES)))
+    await asyncio.gather(*map(run_worker, range(CONCURRENCY)))
 
 
-async def _until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
+async def _wait_until(condition: Callable[[], bool]) -> None:
+    async with asyncio.timeout(TIMEOUT_S):
         while not condition():
             await asyncio.sleep(0.01)
 
 
-def _rows(member: Member, query: str, *values: object) -> list[Any]:
+def _query_column(member: NodeProcess, query: str, *values: object) -> list[Any]:
     with closing(sqlite3.connect(f"file:{member.path / 'node.db'}?mode=ro", uri=True, timeout=30)) as database:
         return [row[0] for row in database.execute(query, values)]
 
 
-def _number(member: Member, query: str) -> int:
-    return int(_rows(member, query)[0])
+def _query_count(member: NodeProcess, query: str) -> int:
+    return int(_query_column(member, query)[0])
 
 
-def _peak_mb(member: Member) -> float:
+def _read_peak_memory_mb(member: NodeProcess) -> float:
     status = Path(f"/proc/{member.process.pid}/status").read_text("ascii")
     return int(status.partition("VmHWM:")[2].split()[0]) / 1_024
 
 
-def bare_rows(folder: Path, count: int) -> float:
-    """Write the same rows without a node: four letters an order in two databases, a commit each; return orders/s."""
-    databases = [sqlite3.connect(folder / f"bare{number}.db", isolation_level=None) for number in range(2)]
-    for one in databases:
-        one.execute("PRAGMA journal_mode = WAL")
-        one.execute("PRAGMA synchronous = FULL")
-        one.execute("CREATE TABLE letter (id INTEGER PRIMARY KEY, thread BLOB, data BLOB)")
-        one.execute("CREATE TABLE trade (thread BLOB PRIMARY KEY, status TEXT)")
-    began = time.monotonic()
+def measure_bare_order_rate(directory: Path, count: int) -> float:
+    """Return orders per second for plain SQLite: four messages per order in two databases, one commit each."""
+    databases = [sqlite3.connect(directory / f"bare{number}.db", isolation_level=None) for number in range(2)]
+    for database in databases:
+        database.execute("PRAGMA journal_mode = WAL")
+        database.execute("PRAGMA synchronous = FULL")
+        database.execute("CREATE TABLE letter (id INTEGER PRIMARY KEY, thread BLOB, data BLOB)")
+        database.execute("CREATE TABLE trade (thread BLOB PRIMARY KEY, status TEXT)")
+    started = time.monotonic()
     for number in range(count):
-        thread = number.to_bytes(16, "big")
+        thread_id = number.to_bytes(16, "big")
         for step in range(4):
-            for one in databases:
-                one.execute("BEGIN IMMEDIATE")
-                one.execute("INSERT INTO letter (thread, data) VALUES (?, ?)", (thread, bytes(LETTER_BYTES)))
-                one.execute("INSERT OR REPLACE INTO trade VALUES (?, ?)", (thread, str(step)))
-                one.execute("COMMIT")
-    took = time.monotonic() - began
-    for one in databases:
-        one.close()
-    return count / took
+            for database in databases:
+                database.execute("BEGIN IMMEDIATE")
+                database.execute("INSERT INTO letter (thread, data) VALUES (?, ?)", (thread_id, bytes(MESSAGE_BYTES)))
+                database.execute("INSERT OR REPLACE INTO trade VALUES (?, ?)", (thread_id, str(step)))
+                database.execute("COMMIT")
+    elapsed_s = time.monotonic() - started
+    for database in databases:
+        database.close()
+    return count / elapsed_s

@@ -1,9 +1,8 @@
-"""What it costs two nodes to find out what they have missed, at many heads: bytes and round trips after the handshake.
+"""Measure the bytes and round trips, after the handshake, that two nodes need to resync many heads.
 
-Two real nodes over a real websocket, both in this process so that every message can be counted by its kind. The heads
-are of so many members, signed and in both stores; the nodes themselves are two of these. A charter has at most 100
-founders and admissions take a vote each, so the roster is widened in memory after the store has been opened.
-Bodies behind changed heads are fetched too, and counted apart.
+Two real nodes share this process and a real WebSocket, so messages can be counted by type. Both store one signed head
+per member. A charter allows at most 100 founders and each admission needs a vote, so the roster is extended in memory
+after the database is opened. Fetching the bodies of changed heads is counted separately.
 """
 
 from __future__ import annotations
@@ -18,219 +17,231 @@ from pathlib import Path
 
 from aiohttp import web
 
-from benchmarks.crowd import WORLD, charter, free_ports, make
-from benchmarks.table import Figure
-from coopnode import keystore
-from coopnode.core import open_core
-from coopnode.folder import Folder, Lock
-from coopnode.gossip.link import AnswerT, Link
-from coopnode.ingest import head_slot
-from coopnode.membership import begin
-from coopnode.node import Node
-from coopnode.server.app import make_runner
-from coopnode.store import Tables
-from protocol import head as heads
-from protocol import messages, signing, trie
-from protocol.head import Head, Stream, Version
-from protocol.items import ItemKind
-from protocol.minutes import Genesis
+from benchmarks.coop_builder import ENV, create_charter, create_data_dir, find_free_ports
+from benchmarks.results import BenchmarkResult
+from coopnode.common.data_dir import DataDirectory, DirectoryLock
+from coopnode.core import keystore
+from coopnode.core.context import open_context
+from coopnode.core.ingest.pipeline import get_head_slot
+from coopnode.core.membership import membership_from_genesis
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.connection import PeerConnection, ResponseT
+from coopnode.protocol.catalog import head, trie
+from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.governance.blocks import CoopGenesis
+from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+from coopnode.web.app import create_runner
 
 CHANGES = 100
-PATIENCE_SECONDS = 60.0
+TIMEOUT_S = 60.0
 QUIET_SECONDS = 0.5
-"""When nothing has been said for so long, everything has been said."""
-HANDSHAKE = (messages.Hello, messages.Proof)
-BODIES = (messages.GetOps, messages.Ops, messages.WalkTrie, messages.Nodes)
-EMPTY_STATE = trie.state_root({})
+"""Sync is considered finished after this much silence."""
+HANDSHAKE_MESSAGES = (messages.HelloMessage, messages.AuthMessage)
+BODY_MESSAGES = (messages.DeltaRequest, messages.DeltaResponse, messages.TrieRequest, messages.TrieResponse)
+EMPTY_STATE = trie.compute_state_root({})
 
 
 @dataclass
-class Heard:
-    """Messages of one link, by kind."""
+class TrafficStats:
+    """Message counts and sizes for one connection."""
 
-    number: Counter[str] = field(default_factory=Counter)
-    size: Counter[str] = field(default_factory=Counter)
-    questions: int = 0
-    """Asked by the node that came back, bodies aside."""
-    last: float = 0.0
+    counts: Counter[str] = field(default_factory=Counter)
+    sizes: Counter[str] = field(default_factory=Counter)
+    requests: int = 0
+    """Requests sent by the reconnecting node, excluding body fetches."""
+    last_sent_at: float = 0.0
 
     @property
-    def bytes(self) -> int:
-        """All that was said after the handshake, bodies aside."""
-        aside = {kind.__name__ for kind in (*HANDSHAKE, *BODIES)}
-        return sum(size for kind, size in self.size.items() if kind not in aside)
+    def sync_bytes(self) -> int:
+        """Bytes sent after the handshake, excluding bodies."""
+        excluded = {kind.__name__ for kind in (*HANDSHAKE_MESSAGES, *BODY_MESSAGES)}
+        return sum(size for kind, size in self.sizes.items() if kind not in excluded)
 
     @property
     def body_bytes(self) -> int:
-        """What fetching bodies took."""
-        return sum(self.size[kind.__name__] for kind in BODIES)
+        """Bytes spent on fetching bodies."""
+        return sum(self.sizes[kind.__name__] for kind in BODY_MESSAGES)
 
 
 @dataclass
-class Running:
-    """A node that runs."""
+class RunningNode:
+    """A started node with its HTTP runner and directory lock."""
 
-    node: Node
+    node: NodeRuntime
     runner: web.AppRunner
-    lock: Lock
+    lock: DirectoryLock
 
     async def stop(self) -> None:
-        """End it."""
+        """Stop the node and release its resources."""
         await self.node.stop()
         await self.runner.cleanup()
         self.lock.release()
 
 
-class Pair:
-    """Two members of a co-op of many, on disk."""
+class NodePair:
+    """The data directories of two members of a large co-op."""
 
     def __init__(self, base: Path, members: int) -> None:
-        made = [make(base / name, name) for name in ("stays", "comes")]
-        others = [keystore.create(WORLD.random_bytes)[0] for _ in range(members - 2)]
+        pair_keys = [create_data_dir(base / name, name) for name in ("stays", "comes")]
+        others = [keystore.generate_keys(ENV.random_bytes)[0] for _ in range(members - 2)]
         self.paths = [base / name for name in ("stays", "comes")]
-        self.ports = free_ports(2)  # the same all the time: a node that has moved would say so
+        self.ports = find_free_ports(2)  # Fixed, because a node announces a change of address.
         self.urls = [f"http://127.0.0.1:{port}" for port in self.ports]
-        self.keys = [*made, *others]
-        self.coop_id, bundle = charter(made)
-        self.rev = WORLD.now_us()
-        signed = [self.head(keys) for keys in self.keys[2:]]
+        self.keys = [*pair_keys, *others]
+        self.coop_id, bundle = create_charter(pair_keys)
+        self.rev = ENV.now_us()
+        signed_heads = [self.sign_next_head(keys) for keys in self.keys[2:]]
         for path in self.paths:
-            core, lock = open_core(Folder(path), WORLD, None)
-            core.write(core.adopt_genesis, bundle, self.coop_id)
-            core.write(_keep, signed)
-            core.store.close()
+            core, lock = open_context(DataDirectory(path), ENV, None)
+            core.write(core.import_genesis, bundle, self.coop_id)
+            core.write(_store_heads, signed_heads)
+            core.database.close()
             lock.release()
 
-    def head(self, keys: keystore.Keys) -> Head:
-        """Sign the next head of a member whose catalogue is empty."""
+    def sign_next_head(self, keys: keystore.MemberKeys) -> SignedHead:
+        """Sign the next head of a member with an empty catalog."""
         self.rev += 1
-        body = heads.body(
-            stream=Stream(keys.identity.member_id, 0),
-            version=Version(0, self.rev),
+        body = head.encode_head_body(
+            stream=StreamId(keys.identity.member_id, 0),
+            version=StreamVersion(0, self.rev),
             instance=bytes(8),
             prev=bytes(32),
             state_root=EMPTY_STATE,
             record_count=0,
             record_bytes=0,
         )
-        return heads.read(signing.sign(heads.WHAT, self.coop_id, body, keys.signing_seed).to_bytes())
+        return head.decode_head(signing.sign_object(head.HEAD_DOMAIN, self.coop_id, body, keys.signing_seed).to_bytes())
 
-    async def start(self, which: int, *, calls: bool = False) -> Running:
-        """Start one of the two; *calls* says that it calls the other."""
-        core, lock = open_core(Folder(self.paths[which]), WORLD, None)
-        held = core.need_membership()
-        everybody = tuple(keys.identity for keys in self.keys)
-        genesis: Genesis = replace(held.genesis, founders=everybody)
-        core.ingest.membership = begin(genesis)
-        if calls:
-            core.write(_note_address, self.urls[0])
-        node = Node(core)
-        runner = make_runner(node)
+    async def start(self, index: int, *, dial: bool = False) -> RunningNode:
+        """Start one of the two nodes. With *dial*, it connects to the other."""
+        core, lock = open_context(DataDirectory(self.paths[index]), ENV, None)
+        membership = core.require_membership()
+        identities = tuple(keys.identity for keys in self.keys)
+        genesis: CoopGenesis = replace(membership.genesis, founders=identities)
+        core.ingest.membership = membership_from_genesis(genesis)
+        if dial:
+            core.write(_add_peer_address, self.urls[0])
+        node = NodeRuntime(core)
+        runner = create_runner(node)
         await runner.setup()
-        site = web.TCPSite(runner, "127.0.0.1", self.ports[which])
+        site = web.TCPSite(runner, "127.0.0.1", self.ports[index])
         await site.start()
-        await node.start(self.urls[which])
-        return Running(node, runner, lock)
+        await node.start(self.urls[index])
+        return RunningNode(node, runner, lock)
 
 
-def _keep(tables: Tables, signed: list[Head]) -> None:
-    """Hold heads and the (empty) states behind them."""
-    for head in signed:
+def _store_heads(tables: Transaction, signed_heads: list[SignedHead]) -> None:
+    """Store the heads and their empty states."""
+    for head in signed_heads:
         data = head.signed.to_bytes()
-        tables.items.put(ItemKind.HEAD, head_slot(head), head.head_id, head.stream.member_id, data, WORLD.now_ms())
-        tables.catalogue.set_head(tables.catalogue.open_stream(head.stream), data)
+        tables.gossip_items.save(
+            ItemKind.HEAD, get_head_slot(head), head.head_id, head.stream.member_id, data, ENV.now_ms()
+        )
+        tables.catalogs.set_head(tables.catalogs.get_or_create_stream(head.stream), data)
 
 
-def _note_address(tables: Tables, url: str) -> None:
-    tables.peers.add_address(url, None, "invitation")  # of nobody in particular: called whoever is wanted
+def _add_peer_address(tables: Transaction, url: str) -> None:
+    tables.peers.add_address(
+        url, None, "invitation"
+    )  # An address without a member ID is dialed regardless of peer selection.
 
 
 @contextmanager
-def listening() -> Iterator[Heard]:
-    """Count every message that any session of this process sends."""
-    heard = Heard()
-    write, ask = messages.write, Link.ask
+def count_traffic() -> Iterator[TrafficStats]:
+    """Count every wire message that this process sends."""
+    traffic = TrafficStats()
+    original_write, original_request = messages.encode_wire_message, PeerConnection.request
 
-    def count(message: messages.Message) -> bytes:
-        data: bytes = write(message)
-        heard.number[type(message).__name__] += 1
-        heard.size[type(message).__name__] += len(data)
-        heard.last = asyncio.get_running_loop().time()
+    def counting_write(message: messages.WireMessage) -> bytes:
+        data: bytes = original_write(message)
+        traffic.counts[type(message).__name__] += 1
+        traffic.sizes[type(message).__name__] += len(data)
+        traffic.last_sent_at = asyncio.get_running_loop().time()
         return data
 
-    async def count_question(link: Link, question: messages.Question, kind: type[AnswerT]) -> AnswerT:
-        # Only the node that comes back has called.
-        if link.url is not None and not isinstance(question, BODIES):
-            heard.questions += 1
-        return await ask(link, question, kind)
+    async def counting_request(
+        connection: PeerConnection, request: messages.PeerRequest, kind: type[ResponseT]
+    ) -> ResponseT:
+        # Only the reconnecting node has an outbound connection.
+        if connection.url is not None and not isinstance(request, BODY_MESSAGES):
+            traffic.requests += 1
+        return await original_request(connection, request, kind)
 
-    messages.write, Link.ask = count, count_question  # type: ignore[assignment]
+    messages.encode_wire_message, PeerConnection.request = counting_write, counting_request  # type: ignore[assignment]
     try:
-        yield heard
+        yield traffic
     finally:
-        messages.write, Link.ask = write, ask  # type: ignore[method-assign]
+        messages.encode_wire_message, PeerConnection.request = original_write, original_request  # type: ignore[method-assign]
 
 
-async def come_back(pair: Pair, stays: Running) -> Heard:
-    """Start the node that comes, and wait until both hold the same and nobody says anything any more."""
-    with listening() as heard:
-        comes = await pair.start(1, calls=True)
+async def reconnect_and_sync(pair: NodePair, server: RunningNode) -> TrafficStats:
+    """Start the second node and wait until both have the same frontier and the connection is quiet."""
+    with count_traffic() as traffic:
+        client = await pair.start(1, dial=True)
         try:
-            async with asyncio.timeout(PATIENCE_SECONDS):
-                while not _is_over(heard, stays.node, comes.node):
+            async with asyncio.timeout(TIMEOUT_S):
+                while not _is_synced(traffic, server.node, client.node):
                     await asyncio.sleep(0.05)
-            return heard
+            return traffic
         finally:
-            await comes.stop()
+            await client.stop()
 
 
-def _is_over(heard: Heard, one: Node, other: Node) -> bool:
-    if not other.gossiper.linked() or other.puller.busy:
+def _is_synced(traffic: TrafficStats, server: NodeRuntime, client: NodeRuntime) -> bool:
+    if not client.gossiper.get_connections() or client.sync_scheduler.pending_count:
         return False
-    if asyncio.get_running_loop().time() - heard.last < QUIET_SECONDS:
+    if asyncio.get_running_loop().time() - traffic.last_sent_at < QUIET_SECONDS:
         return False
-    return one.core.store.read(_frontier) == other.core.store.read(_frontier)
+    return server.context.database.read(_read_frontier) == client.context.database.read(_read_frontier)
 
 
-def _frontier(tables: Tables) -> bytes:
-    return tables.items.frontier()
+def _read_frontier(tables: Transaction) -> bytes:
+    return tables.gossip_items.get_frontier()
 
 
-async def measure(members: int) -> dict[str, tuple[Heard, int]]:
-    """Return what was said in each case, and how many bytes of new heads there were to say."""
-    found: dict[str, tuple[Heard, int]] = {}
+async def run_scenarios(members: int) -> dict[str, tuple[TrafficStats, int]]:
+    """Return the traffic and the total size of the new heads for each scenario."""
+    results: dict[str, tuple[TrafficStats, int]] = {}
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base:
-        pair = await asyncio.to_thread(Pair, Path(base), members)
-        stays = await pair.start(0)
+        pair = await asyncio.to_thread(NodePair, Path(base), members)
+        server = await pair.start(0)
 
-        async def change() -> int:
-            new = [pair.head(keys) for keys in pair.keys[2 :: (members - 2) // CHANGES][:CHANGES]]
-            await stays.node.write(_keep, new)
-            return sum(len(head.signed.to_bytes()) for head in new)
+        async def add_heads() -> int:
+            new_heads = [pair.sign_next_head(keys) for keys in pair.keys[2 :: (members - 2) // CHANGES][:CHANGES]]
+            await server.node.write(_store_heads, new_heads)
+            return sum(len(head.signed.to_bytes()) for head in new_heads)
 
         try:
-            found["first meeting, the same heads"] = await come_back(pair, stays), 0
-            found["no change"] = await come_back(pair, stays), 0
-            size = await change()
-            found[f"{CHANGES} changes"] = await come_back(pair, stays), size
-            size = await change()
-            core, lock = open_core(Folder(pair.paths[1]), WORLD, None)
-            core.write(lambda tables: tables.peers.forget_cursors())
-            core.store.close()
+            results["first meeting, the same heads"] = await reconnect_and_sync(pair, server), 0
+            results["no change"] = await reconnect_and_sync(pair, server), 0
+            size = await add_heads()
+            results[f"{CHANGES} changes"] = await reconnect_and_sync(pair, server), size
+            size = await add_heads()
+            core, lock = open_context(DataDirectory(pair.paths[1]), ENV, None)
+            core.write(lambda tables: tables.peers.clear_cursors())
+            core.database.close()
             lock.release()
-            found[f"cursor lost, {CHANGES} changes"] = await come_back(pair, stays), size
+            results[f"cursor lost, {CHANGES} changes"] = await reconnect_and_sync(pair, server), size
         finally:
-            await stays.stop()
-    return found
+            await server.stop()
+    return results
 
 
-def reconnect(members: int = 10_000) -> Iterator[Figure]:
-    """Bytes and round trips of coming back, at one head a member."""
-    for case, (heard, size) in asyncio.run(measure(members)).items():
-        aside = {kind.__name__ for kind in (*HANDSHAKE, *BODIES)}
-        params = {"heads": members, **{kind: heard.size[kind] for kind in sorted(heard.size) if kind not in aside}}
-        floor = float(size) if size else None
-        yield Figure(f"coming back, {case}", heard.bytes, "bytes", floor, "the new heads" if size else "", params)
-        yield Figure("  round trips", heard.questions, "questions", None, "", {})
-        if heard.body_bytes:
-            yield Figure("  and for the bodies", heard.body_bytes, "bytes", None, "", {})
+def benchmark_reconnect(members: int = 10_000) -> Iterator[BenchmarkResult]:
+    """Measure the bytes and round trips of a reconnect, with one head per member."""
+    for case, (traffic, size) in asyncio.run(run_scenarios(members)).items():
+        excluded = {kind.__name__ for kind in (*HANDSHAKE_MESSAGES, *BODY_MESSAGES)}
+        params = {
+            "heads": members,
+            **{kind: traffic.sizes[kind] for kind in sorted(traffic.sizes) if kind not in excluded},
+        }
+        baseline = float(size) if size else None
+        yield BenchmarkResult(
+            f"coming back, {case}", traffic.sync_bytes, "bytes", baseline, "the new heads" if size else "", params
+        )
+        yield BenchmarkResult("  round trips", traffic.requests, "questions", None, "", {})
+        if traffic.body_bytes:
+            yield BenchmarkResult("  and for the bodies", traffic.body_bytes, "bytes", None, "", {})

@@ -1,6 +1,6 @@
-"""Does a search find what people mean? Judged questions over some 48,000 real products, for three engines.
+"""Compare the search relevance of three engines using judged queries over about 48,000 real products.
 
-nDCG@10 is 100 % where the ten best products stand first, the wanted ones before those that would only do.
+nDCG@10 is 100 % when the ten best products come first, with exact matches ahead of acceptable ones.
 """
 
 from __future__ import annotations
@@ -15,133 +15,139 @@ from pathlib import Path
 
 import tantivy
 
-from benchmarks.judged.products import Product, products
-from benchmarks.judged.questions import WANTED, WOULD_DO, Question, questions
-from benchmarks.judged.sameness import pairs
-from benchmarks.table import Figure
-from coopnode.catalog.index import SearchIndex
-from protocol.encoding import encode
+from benchmarks.datasets.product_pairs import load_pairs
+from benchmarks.datasets.products import JudgedProduct, load_products
+from benchmarks.datasets.queries import ACCEPTABLE, RELEVANT, JudgedQuery, load_queries
+from benchmarks.results import BenchmarkResult
+from coopnode.catalog.search.index import SearchIndex
+from coopnode.protocol.encoding import encode
 
-PLACES = 10
-_GAIN = {0: 0, WOULD_DO: 1, WANTED: 3}
-Ask = Callable[[str], Sequence[int]]
-"""Returns the numbers of the products that an engine finds, best first."""
+TOP_K = 10
+_GAIN = {0: 0, ACCEPTABLE: 1, RELEVANT: 3}
+SearchFunction = Callable[[str], Sequence[int]]
+"""Returns the indexes of the matching products, best first."""
 
 
-def relevance() -> Iterator[Figure]:
-    """Quality, speed and size of three engines; then how well the same thing from several sellers is recognised."""
-    shelf = products()
-    judged = questions(shelf)
-    for name, engine in (("SQLite FTS5, as it comes", _fts5), ("tantivy, as it comes", _tantivy), ("coopnode", _ours)):
-        with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as folder:
-            began = time.process_time()
-            ask = engine(shelf, Path(folder))
-            indexed = len(shelf) / (time.process_time() - began)
-            size = sum(file.stat().st_size for file in Path(folder).rglob("*") if file.is_file()) / len(shelf)
-            found = [(one, ask(one.text)) for one in judged]
-            began = time.process_time()
-            for one in judged:
-                ask(one.text)
-            spent = (time.process_time() - began) / len(judged) * 1_000
-            params = {"products": len(shelf), "questions": len(judged)}
-            yield Figure(
-                f"{name}: nDCG@10", 100 * _mean(_ndcg(one, hits) for one, hits in found), "%", None, "", params
+def benchmark_relevance() -> Iterator[BenchmarkResult]:
+    """Measure the quality, speed and index size of each engine, then product grouping."""
+    all_products = load_products()
+    judged = load_queries(all_products)
+    for name, engine in (
+        ("SQLite FTS5, as it comes", _index_with_fts5),
+        ("tantivy, as it comes", _index_with_tantivy),
+        ("coopnode", _index_with_coopnode),
+    ):
+        with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory:
+            started = time.process_time()
+            search = engine(all_products, Path(directory))
+            indexing_rate = len(all_products) / (time.process_time() - started)
+            size = sum(file.stat().st_size for file in Path(directory).rglob("*") if file.is_file()) / len(all_products)
+            results = [(query, search(query.text)) for query in judged]
+            started = time.process_time()
+            for query in judged:
+                search(query.text)
+            cpu_ms_per_query = (time.process_time() - started) / len(judged) * 1_000
+            params = {"products": len(all_products), "questions": len(judged)}
+            yield BenchmarkResult(
+                f"{name}: nDCG@10", 100 * _mean(_ndcg(query, hits) for query, hits in results), "%", None, "", params
             )
-            first = _mean(float(bool(hits) and one.grades.get(hits[0]) == WANTED) for one, hits in found)
-            yield Figure("  a right answer first", 100 * first, "% of questions", None, "", {})
-            for kind in dict.fromkeys(one.kind for one in judged):
-                quality = _mean(_ndcg(one, hits) for one, hits in found if one.kind == kind)
-                yield Figure(f"    nDCG@10 of kind '{kind}'", 100 * quality, "%", None, "", {})
-            yield Figure("  processor time", spent, "ms/question", None, "", {})
-            yield Figure("  indexing", indexed, "products/s of processor time", None, "", {})
-            yield Figure("  size", size, "bytes/product", None, "", {})
-    yield from sameness()
+            top_hit_rate = _mean(float(bool(hits) and query.grades.get(hits[0]) == RELEVANT) for query, hits in results)
+            yield BenchmarkResult("  a right answer first", 100 * top_hit_rate, "% of questions", None, "", {})
+            for kind in dict.fromkeys(query.kind for query in judged):
+                quality = _mean(_ndcg(query, hits) for query, hits in results if query.kind == kind)
+                yield BenchmarkResult(f"    nDCG@10 of kind '{kind}'", 100 * quality, "%", None, "", {})
+            yield BenchmarkResult("  processor time", cpu_ms_per_query, "ms/question", None, "", {})
+            yield BenchmarkResult("  indexing", indexing_rate, "products/s of processor time", None, "", {})
+            yield BenchmarkResult("  size", size, "bytes/product", None, "", {})
+    yield from benchmark_product_grouping()
 
 
-def sameness() -> Iterator[Figure]:
-    """How many pairs that are merged are the same thing, and how many that are the same are merged."""
-    found = list(pairs())
-    merged = [one.same for one in found if one.merged]
-    params = {"pairs": len(found)}
-    yield Figure("the same thing: precision", 100 * _mean(map(float, merged)), "%", None, "", params)
-    recall = _mean(float(one.merged) for one in found if one.same)
-    yield Figure("the same thing: recall", 100 * recall, "%", None, "", params)
+def benchmark_product_grouping() -> Iterator[BenchmarkResult]:
+    """Measure the precision and recall of grouping listings into products."""
+    judged_pairs = list(load_pairs())
+    merged = [pair.is_same for pair in judged_pairs if pair.is_merged]
+    params = {"pairs": len(judged_pairs)}
+    yield BenchmarkResult("the same thing: precision", 100 * _mean(map(float, merged)), "%", None, "", params)
+    recall = _mean(float(pair.is_merged) for pair in judged_pairs if pair.is_same)
+    yield BenchmarkResult("the same thing: recall", 100 * recall, "%", None, "", params)
 
 
 def _mean(values: Iterator[float]) -> float:
-    held = list(values)
-    return sum(held) / len(held)
+    items = list(values)
+    return sum(items) / len(items)
 
 
-def _ndcg(question: Question, found: Sequence[int]) -> float:
-    def gained(grades: Iterator[int]) -> float:
-        return sum(_GAIN[grade] / math.log2(place + 2) for place, grade in zip(range(PLACES), grades, strict=False))
+def _ndcg(query: JudgedQuery, hits: Sequence[int]) -> float:
+    def dcg(grades: Iterator[int]) -> float:
+        return sum(
+            _GAIN[grade] / math.log2(position + 2) for position, grade in zip(range(TOP_K), grades, strict=False)
+        )
 
-    best = sorted(question.grades.values(), reverse=True)
-    return gained(question.grades.get(one, 0) for one in found) / gained(iter(best))
+    ideal_grades = sorted(query.grades.values(), reverse=True)
+    return dcg(query.grades.get(hit, 0) for hit in hits) / dcg(iter(ideal_grades))
 
 
-# ── the engines ───────────────────────────────────────────────────────────────────────────────────
+# Search engines
 
 
-def _body(one: Product) -> str:
-    listing = one.listing
+def _build_body_text(product: JudgedProduct) -> str:
+    listing = product.listing
     attributes = listing.get("attributes", {})
     parts = (listing.get("brand", ""), *listing.get("category", ()), *listing.get("tags", ()), listing.get("text", ""))
-    codes = (one.sku, listing.get("gtin", ""), listing.get("mpn", ""))
+    codes = (product.sku, listing.get("gtin", ""), listing.get("mpn", ""))
     return " ".join((*parts, *attributes, *attributes.values(), *codes))
 
 
-def _fts5(shelf: Sequence[Product], folder: Path) -> Ask:
-    connection = sqlite3.connect(folder / "fts.db")
+def _index_with_fts5(all_products: Sequence[JudgedProduct], directory: Path) -> SearchFunction:
+    connection = sqlite3.connect(directory / "fts.db")
     connection.execute("CREATE VIRTUAL TABLE product USING fts5(title, body)")
-    rows = ((number, one.title, _body(one)) for number, one in enumerate(shelf))
+    rows = ((number, product.title, _build_body_text(product)) for number, product in enumerate(all_products))
     connection.executemany("INSERT INTO product (rowid, title, body) VALUES (?, ?, ?)", rows)
     connection.commit()
 
-    def ask(text: str) -> Sequence[int]:
+    def search(text: str) -> Sequence[int]:
         any_word = " OR ".join(f'"{word}"' for word in re.findall(r"\w+", text))
-        found = connection.execute(
+        cursor = connection.execute(
             "SELECT rowid FROM product WHERE product MATCH ? ORDER BY rank LIMIT 10", (any_word,)
         )
-        return [row[0] for row in found]
+        return [row[0] for row in cursor]
 
-    return ask
+    return search
 
 
-def _tantivy(shelf: Sequence[Product], folder: Path) -> Ask:
+def _index_with_tantivy(all_products: Sequence[JudgedProduct], directory: Path) -> SearchFunction:
     builder = tantivy.SchemaBuilder()
     builder.add_text_field("title")
     builder.add_text_field("body")
     builder.add_unsigned_field("number", fast=True)
-    index = tantivy.Index(builder.build(), str(folder))
+    index = tantivy.Index(builder.build(), str(directory))
     writer = index.writer(30_000_000, 1)
-    for number, one in enumerate(shelf):
+    for number, product in enumerate(all_products):
         document = tantivy.Document()
-        document.add_text("title", one.title)
-        document.add_text("body", _body(one))
+        document.add_text("title", product.title)
+        document.add_text("body", _build_body_text(product))
         document.add_unsigned("number", number)
         writer.add_document(document)
     writer.commit()
     index.reload()
     searcher = index.searcher()
 
-    def ask(text: str) -> Sequence[int]:
+    def search(text: str) -> Sequence[int]:
         query, _ = index.parse_query_lenient(text, ["title", "body"])
-        found = searcher.fast_field_values("number", [address for _, address in searcher.search(query, PLACES).hits])
-        return [int(one or 0) for one in found]
+        numbers = searcher.fast_field_values("number", [address for _, address in searcher.search(query, TOP_K).hits])
+        return [int(value or 0) for value in numbers]
 
-    return ask
+    return search
 
 
-def _ours(shelf: Sequence[Product], folder: Path) -> Ask:
-    index = SearchIndex(folder)
-    # Every thousand products are a seller's: some article numbers are used by several.
-    sellers = [number.to_bytes(20) for number in range(1 + len(shelf) // 1_000)]
+def _index_with_coopnode(all_products: Sequence[JudgedProduct], directory: Path) -> SearchFunction:
+    index = SearchIndex(directory)
+    # Use one seller per 1,000 products, because some SKUs are not unique.
+    sellers = [number.to_bytes(20) for number in range(1 + len(all_products) // 1_000)]
     numbers: dict[tuple[bytes, str], int] = {}
-    for seller, start in zip(sellers, range(0, len(shelf), 1_000), strict=False):
-        part = shelf[start : start + 1_000]
-        index.put(seller, [(one.sku.encode(), encode(one.listing)) for one in part], fresh=True)
-        numbers |= {(seller, one.sku): start + place for place, one in enumerate(part)}
+    for seller, start in zip(sellers, range(0, len(all_products), 1_000), strict=False):
+        batch = all_products[start : start + 1_000]
+        index.add_listings(seller, [(product.sku.encode(), encode(product.listing)) for product in batch], is_new=True)
+        numbers |= {(seller, product.sku): start + position for position, product in enumerate(batch)}
     index.commit(1)
-    return lambda text: [numbers[hit.member_id, hit.sku] for hit in index.search(text, PLACES).hits]
+    return lambda text: [numbers[hit.member_id, hit.sku] for hit in index.search(text, TOP_K).hits]

@@ -1,4 +1,4 @@
-"""Publishing and cold replication between two real nodes, each a process, over the loopback."""
+"""Benchmark publishing and cold replication between two node processes over loopback."""
 
 from __future__ import annotations
 
@@ -12,48 +12,52 @@ import time
 from pathlib import Path
 from typing import IO, Any
 
-from coopnode import config as configs
+from coopnode.common import config
 
 SLICE_SECONDS = 0.02
 SETTLE_SECONDS = 6.0
-"""Longer than an index rests before it lets go of merged files."""
+"""Longer than the index waits before it releases merged segments."""
 
 
-def measure(count: int, seed: int = 7, *, slowed: bool = False, store: str = "") -> dict[str, Any]:
-    """Publish *count* listings on one node, bring them to an empty one; return both reports.
+def measure_replication(
+    count: int, seed: int = 7, *, throttled: bool = False, database_url: str = ""
+) -> dict[str, Any]:
+    """Publish *count* listings on one node, replicate them to an empty one and return their reports.
 
-    *slowed* lets the receiving process run for a tenth of the time only; *store* is where it has its database.
+    With *throttled*, the receiver runs only 10 % of the time. *database_url* selects the receiver's database.
     """
     base = Path(tempfile.mkdtemp(prefix="coopnode-bench-"))
     try:
-        return _measure(base, count, seed, slowed, store)
+        return _run_nodes(base, count, seed, throttled, database_url)
     finally:
         shutil.rmtree(base, ignore_errors=True)
 
 
-def _measure(base: Path, count: int, seed: int, slowed: bool, store: str) -> dict[str, Any]:
+def _run_nodes(base: Path, count: int, seed: int, throttled: bool, database_url: str) -> dict[str, Any]:
     for name in ("author", "follower"):
-        subprocess.run(_command("make", base / name, name), check=True)
-    configs.put(base / "follower" / "config.toml", "store", store)
+        subprocess.run(_worker_command("make", base / name, name), check=True)
+    config.update_setting(base / "follower" / "config.toml", "store", database_url)
     with subprocess.Popen(
-        _command("author", base / "author", str(count), str(seed)), stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        _worker_command("author", base / "author", str(count), str(seed)), stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as author:
         assert author.stdin is not None
         assert author.stdout is not None
         try:
-            invitation = _line(author.stdout)["invitation"]
-            subprocess.run(_command("join", base / "follower", invitation), check=True, stdout=subprocess.DEVNULL)
-            _go_on(author.stdin)
-            published = _line(author.stdout)
-            resting_mb = settled_mb(author.pid)
+            invitation = _read_json_line(author.stdout)["invitation"]
+            subprocess.run(
+                _worker_command("join", base / "follower", invitation), check=True, stdout=subprocess.DEVNULL
+            )
+            _signal_continue(author.stdin)
+            published = _read_json_line(author.stdout)
+            resting_mb = wait_for_stable_memory_mb(author.pid)
             with subprocess.Popen(
-                _command("follower", base / "follower", str(count)), stdout=subprocess.PIPE
+                _worker_command("follower", base / "follower", str(count)), stdout=subprocess.PIPE
             ) as follower:
                 assert follower.stdout is not None
-                serving_mb = watch(follower, author.pid, slowed)
-                replicated = _line(follower.stdout)
-            _go_on(author.stdin)
-            served = _line(author.stdout)
+                serving_mb = monitor_replication(follower, author.pid, throttled)
+                replicated = _read_json_line(follower.stdout)
+            _signal_continue(author.stdin)
+            served = _read_json_line(author.stdout)
         finally:
             author.stdin.close()
             author.kill()
@@ -61,41 +65,41 @@ def _measure(base: Path, count: int, seed: int, slowed: bool, store: str) -> dic
     return {"published": published, "replicated": replicated, "served": served}
 
 
-def watch(follower: subprocess.Popen[bytes], author: int, slowed: bool) -> float:
-    """Wait until *follower* ends, maybe holding it up; return the most memory that *author* had meanwhile, in MB."""
-    most = 0.0
+def monitor_replication(follower: subprocess.Popen[bytes], author_pid: int, throttled: bool) -> float:
+    """Wait for *follower* to exit, optionally throttling it; return the author's peak memory in MB."""
+    peak_mb = 0.0
     while follower.poll() is None:
-        most = max(most, memory_mb(author))
-        if slowed:
+        peak_mb = max(peak_mb, read_memory_mb(author_pid))
+        if throttled:
             follower.send_signal(signal.SIGSTOP)
             time.sleep(9 * SLICE_SECONDS)
             follower.send_signal(signal.SIGCONT)
         time.sleep(SLICE_SECONDS)
-    return most
+    return peak_mb
 
 
-def settled_mb(pid: int) -> float:
-    """Wait until a process's memory no longer changes (its index is being merged), and return it."""
-    before = -1.0
-    while abs((now := memory_mb(pid)) - before) > 1.0:
-        before = now
+def wait_for_stable_memory_mb(pid: int) -> float:
+    """Wait until index merging ends and the process's memory is stable, and return it."""
+    previous_mb = -1.0
+    while abs((current_mb := read_memory_mb(pid)) - previous_mb) > 1.0:
+        previous_mb = current_mb
         time.sleep(SETTLE_SECONDS)
-    return now
+    return current_mb
 
 
-def memory_mb(pid: int) -> float:
-    """Return the resident memory of a process now."""
+def read_memory_mb(pid: int) -> float:
+    """Return the current resident memory of a process."""
     for line in Path(f"/proc/{pid}/status").read_text("ascii").splitlines():
         if line.startswith("VmRSS:"):
             return int(line.split()[1]) / 1024
     return 0.0
 
 
-def _command(role: str, folder: Path, *rest: str) -> list[str]:
-    return [sys.executable, "-m", "benchmarks.worker", role, str(folder), *rest]
+def _worker_command(role: str, directory: Path, *args: str) -> list[str]:
+    return [sys.executable, "-m", "benchmarks.worker", role, str(directory), *args]
 
 
-def _line(stream: IO[bytes]) -> dict[str, Any]:
+def _read_json_line(stream: IO[bytes]) -> dict[str, Any]:
     line = stream.readline()
     if not line:
         raise RuntimeError("a benchmark process ended early")
@@ -103,6 +107,6 @@ def _line(stream: IO[bytes]) -> dict[str, Any]:
     return value
 
 
-def _go_on(stream: IO[bytes]) -> None:
+def _signal_continue(stream: IO[bytes]) -> None:
     stream.write(b"\n")
     stream.flush()

@@ -1,6 +1,6 @@
-"""What a vote costs: a poll from its proposal to its official count, at a teller and at another node.
+"""Measure the cost of a poll from proposal to final tally, at a teller and at a non-teller.
 
-Both are real nodes without a network: door, store and clerk. The other tellers sign what theirs would say.
+Both are real nodes without networking (ingest, database and consensus). The other tellers are simulated.
 """
 
 from __future__ import annotations
@@ -13,137 +13,143 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from benchmarks.scribe import Node, Scribe, in_batches
-from coopnode.core import News
-from protocol import seen, statements
-from protocol.agreement import quorum
-from protocol.items import ItemKind
-from protocol.statements import ACCEPT, BALLOT, FINAL, PAGE, SEEN, Statement
+from benchmarks.chain_builder import ChainBuilder, OfflineNode, batched
+from coopnode.core.post_commit import PostCommit
+from coopnode.protocol.governance import ballot_lists, statements
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.statements import ACCEPT, BALLOT, BALLOT_LIST, BLOCK, FINAL, SignedStatement
+from coopnode.protocol.p2p.items import ItemKind
 
-BATCH = 100
-"""So many ballots arrive together, and are stored in one transaction."""
-TELLER, OTHER = "teller", "node that is no teller"
-HEARING, CLOSING = "hearing", "closing"
-BALLOTS, LISTS, BOOK = "ballots", "tellers' lists", "pages and tellers' votes"
+BATCH_SIZE = 100
+"""Number of ballots that arrive together and are stored in one transaction."""
+TELLER, NON_TELLER = "teller", "node that is no teller"
+RECEIVING, CLOSING = "hearing", "closing"
+BALLOTS, BALLOT_LISTS, CONSENSUS = "ballots", "tellers' lists", "pages and tellers' votes"
 
 
 @dataclass(slots=True)
-class Bill:
-    """What a poll has cost until now."""
+class PollCost:
+    """The accumulated cost of a poll."""
 
     size: Counter[str] = field(default_factory=Counter)
-    """Bytes by kind of statement, each once: so much comes to every node."""
+    """Bytes that every node receives, by statement kind."""
     seconds: defaultdict[tuple[str, str], float] = field(default_factory=lambda: defaultdict(float))
-    """Processor time by node and what it was for."""
+    """CPU time by node and phase."""
 
 
-class Vote:
-    """One poll of a co-op, with two nodes that hear all of it."""
+class PollSimulation:
+    """One poll, with two nodes that receive all of its messages."""
 
     def __init__(self, base: Path, members: int) -> None:
-        self.scribe = scribe = Scribe(members, {"late_ms": 0})
-        scribe.admit_all()
-        ids = [one.member_id for one in scribe.identities]
-        self.bill = Bill()
-        self.nodes: dict[str, Node] = {}
-        # The tellers are the first by id. The second one writes the first page; the last member is no teller.
-        self.me = ids[1]
-        for name, member in ((TELLER, 1), (OTHER, members - 1)):
-            self.nodes[name] = scribe.open_node(base / name.replace(" ", "-"), member)
+        self.builder = builder = ChainBuilder(members, {"late_ms": 0})
+        builder.admit_all()
+        ids = [identity.member_id for identity in builder.identities]
+        self.cost = PollCost()
+        self.nodes: dict[str, OfflineNode] = {}
+        # Tellers are the lowest IDs. The second proposes the first block; the last member is not a teller.
+        self.teller_id = ids[1]
+        for name, member in ((TELLER, 1), (NON_TELLER, members - 1)):
+            self.nodes[name] = builder.open_node(base / name.replace(" ", "-"), member)
 
     def close(self) -> None:
         """Close the nodes."""
         for node in self.nodes.values():
             node.close()
 
-    # ── telling the nodes ─────────────────────────────────────────────────────────────────────────
+    # Message delivery
 
-    def hear(self, said: Iterable[Statement], why: str, to: Iterable[str] | None = None) -> None:
-        """Bring statements to nodes, a batch at a time, and pass on what these say to it."""
-        for batch in in_batches(said, BATCH):
-            items = [(ItemKind.STATEMENT, one.signed.to_bytes()) for one in batch]
-            for one in batch:
-                self.bill.size[_kind(one)] += len(one.signed.to_bytes())
-            for name in to or tuple(self.nodes):
-                core = self.nodes[name].core
-                self.do(name, why, lambda core=core, items=items: core.write(core.take, items)[1])  # type: ignore[misc]
+    def deliver(self, incoming: Iterable[SignedStatement], phase: str, recipients: Iterable[str] | None = None) -> None:
+        """Deliver statements in batches and forward the nodes' responses."""
+        for batch in batched(incoming, BATCH_SIZE):
+            items = [(ItemKind.STATEMENT, statement.signed.to_bytes()) for statement in batch]
+            for statement in batch:
+                self.cost.size[_classify_statement(statement)] += len(statement.signed.to_bytes())
+            for name in recipients or tuple(self.nodes):
+                core = self.nodes[name].context
+                self.run_timed(name, phase, lambda core=core, items=items: core.write(core.take, items)[1])  # type: ignore[misc]
 
-    def look(self, why: str) -> None:
-        """Let both nodes do what is due."""
+    def run_due_work(self, phase: str) -> None:
+        """Let both nodes do any work that is due."""
         for name, node in self.nodes.items():
-            self.do(name, why, lambda core=node.core: core.write(core.look))  # type: ignore[misc]
+            self.run_timed(name, phase, lambda core=node.context: core.write(core.look))  # type: ignore[misc]
 
-    def do(self, name: str, why: str, action: Callable[[], News]) -> None:
-        """Measure what a node does, and tell the others what it says."""
-        began = time.process_time()
+    def run_timed(self, name: str, phase: str, action: Callable[[], PostCommit]) -> None:
+        """Time an action on one node and forward the statements that it publishes."""
+        started = time.process_time()
         news = action()
-        self.bill.seconds[name, why] += time.process_time() - began
-        own = [statements.read(item.data) for item in news.said if item.kind is ItemKind.STATEMENT]
-        if own:
-            self.hear(own, why, [other for other in self.nodes if other != name])
-            self.answer(own, why)
+        self.cost.seconds[name, phase] += time.process_time() - started
+        published = [
+            statements.decode_statement(item.data) for item in news.own_items if item.kind is ItemKind.STATEMENT
+        ]
+        if published:
+            self.deliver(published, phase, [other for other in self.nodes if other != name])
+            self.simulate_other_tellers(published, phase)
 
-    # ── the other tellers ─────────────────────────────────────────────────────────────────────────
+    # Simulated tellers
 
-    def answer(self, said: list[Statement], why: str) -> None:
-        """Let the other tellers say what follows from the words of the measured one."""
-        office = self.scribe.membership.roster
-        others = [one for one in office.tellers if one != self.me]
-        lists = [one for one in said if one.kind == SEEN]
+    def simulate_other_tellers(self, published: list[SignedStatement], phase: str) -> None:
+        """Send the other tellers' responses to the measured teller's statements."""
+        state = self.builder.membership.roster
+        others = [teller for teller in state.tellers if teller != self.teller_id]
+        lists = [statement for statement in published if statement.kind == BALLOT_LIST]
         if lists:
-            own = seen.collect(lists, [self.me])[self.me]
-            about = {name: lists[0].fields[name] for name in ("poll", "moment")}
-            parts = seen.write_parts(own.ids, [own], **about)
-            self.hear([self.scribe.say(one, SEEN, **part) for one in others for part in parts], why)
-        for page in (one for one in said if one.kind == PAGE):
-            named: dict[str, Any] = {name: page.fields[name] for name in ("teller_epoch", "slot")}
+            ballot_list = ballot_lists.assemble_ballot_lists(lists, [self.teller_id])[self.teller_id]
+            poll_fields = {name: lists[0].fields[name] for name in ("poll", "moment")}
+            parts = ballot_lists.encode_list_parts(ballot_list.ids, [ballot_list], **poll_fields)
+            self.deliver(
+                [self.builder.sign_statement(teller, BALLOT_LIST, **part) for teller in others for part in parts], phase
+            )
+        for block in (statement for statement in published if statement.kind == BLOCK):
+            position: dict[str, Any] = {name: block.fields[name] for name in ("teller_epoch", "slot")}
             for kind in (ACCEPT, FINAL):
-                votes = [self.scribe.say(one, kind, **named, page=page.statement_id) for one in others]
-                self.hear(votes[: quorum(len(office.tellers)) - 1], why)
+                votes = [
+                    self.builder.sign_statement(teller, kind, **position, page=block.statement_id) for teller in others
+                ]
+                self.deliver(votes[: quorum_size(len(state.tellers)) - 1], phase)
 
-    # ── the poll ──────────────────────────────────────────────────────────────────────────────────
+    # Poll
 
-    def hold(self) -> None:
-        """Open a poll, let everybody vote, close it, and make the count official."""
-        scribe = self.scribe
-        proposal = scribe.propose()
-        self.hear([proposal], "proposing")
-        scribe.membership = self.nodes[TELLER].core.need_membership()
-        poll = scribe.membership.roster.polls[proposal.statement_id]
-        while scribe.membership.roster.secretary(scribe.membership.roster.slot + 1) != self.me:
-            run = scribe.write([])  # until it is the measured teller's turn again
+    def run(self) -> None:
+        """Open a poll, cast all ballots, close it and finalize the tally."""
+        builder = self.builder
+        proposal = builder.sign_proposal()
+        self.deliver([proposal], "proposing")
+        builder.membership = self.nodes[TELLER].context.require_membership()
+        poll = builder.membership.roster.polls[proposal.statement_id]
+        while builder.membership.roster.get_leader(builder.membership.roster.slot + 1) != self.teller_id:
+            certificate = builder.append_block([])  # Add empty blocks until the measured teller is the leader again.
             for node in self.nodes.values():
-                node.core.write(node.core.adopt_pages, [run], [])
-        scribe.now_ms = poll.opens_ms
+                node.context.write(node.context.import_blocks, [certificate], [])
+        builder.now_ms = poll.opens_at_ms
         choices = ("yes", "no", "yes")
         ballots = [
-            scribe.say(one.member_id, BALLOT, proposal=poll.poll_id, choice=choices[number % 3])
-            for number, one in enumerate(scribe.identities)
+            builder.sign_statement(identity.member_id, BALLOT, proposal=poll.poll_id, choice=choices[number % 3])
+            for number, identity in enumerate(builder.identities)
         ]
-        self.hear(ballots, HEARING)
-        scribe.now_ms = poll.closes_ms + 60_000
-        self.look(CLOSING)
+        self.deliver(ballots, RECEIVING)
+        builder.now_ms = poll.closes_at_ms + 60_000
+        self.run_due_work(CLOSING)
         for name, node in self.nodes.items():
-            outcome = node.core.need_membership().roster.outcomes[poll.poll_id]
-            assert outcome.voters == len(scribe.identities), name
+            outcome = node.context.require_membership().roster.outcomes[poll.poll_id]
+            assert outcome.voters == len(builder.identities), name
 
 
-def _kind(said: Statement) -> str:
-    match said.kind:
+def _classify_statement(statement: SignedStatement) -> str:
+    match statement.kind:
         case "ballot":
             return BALLOTS
         case "seen" | "exhibit":
-            return LISTS
+            return BALLOT_LISTS
         case _:
-            return BOOK
+            return CONSENSUS
 
 
-def measure(members: int) -> Bill:
-    """Hold one vote in which all members take part; return what it has cost."""
+def measure_poll(members: int) -> PollCost:
+    """Run a poll with full turnout and return its cost."""
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base:
-        vote = Vote(Path(base), members)
+        simulation = PollSimulation(Path(base), members)
         try:
-            vote.hold()
+            simulation.run()
         finally:
-            vote.close()
-    return vote.bill
+            simulation.close()
+    return simulation.cost

@@ -1,7 +1,7 @@
-"""One real node in a process of its own, watched from inside: `python -m benchmarks.worker ROLE FOLDER ...`.
+"""Run an instrumented node process: `python -m benchmarks.worker ROLE FOLDER ...`.
 
-Roles: `author` publishes listings and serves them until its input closes; `follower` starts empty, is
-admitted already, and reports when it holds, has verified, made durable and can search all of them.
+`author` publishes listings and serves them until stdin closes. `follower` starts as an admitted member with no data and
+reports when all listings are verified, durable and searchable.
 """
 
 from __future__ import annotations
@@ -17,53 +17,55 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from benchmarks.listings import Generator
-from coopnode import config as configs
-from coopnode import desk, keystore
-from coopnode.core import Core, open_core
-from coopnode.folder import Folder
-from coopnode.gossip.joining import join
-from coopnode.node import Node
-from coopnode.server.app import serve
-from coopnode.world import World
-from protocol.records import LISTING
+from benchmarks.listing_generator import ListingGenerator
+from coopnode.common import config
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext, open_context
+from coopnode.governance.members import founding
+from coopnode.inventory.importers import operations as import_operations
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.join import join_coop
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.web.app import serve
 
-BATCH = 2_000
-WORLD = World()
-
-
-def make(path: Path, name: str) -> None:
-    """Set up a data folder."""
-    folder = Folder(path)
-    folder.create()
-    keys, _ = keystore.create(WORLD.random_bytes)
-    keystore.save(folder.keys, keys, None, WORLD.random_bytes)
-    configs.save(folder.config, configs.Config(name=name, port=0, discovery=False))
+BATCH_SIZE = 2_000
+ENV = Environment()
 
 
-def say(**values: Any) -> None:
-    """Report one line to the parent."""
+def init_data_dir(path: Path, name: str) -> None:
+    """Create a data directory with new keys."""
+    data_dir = DataDirectory(path)
+    data_dir.create()
+    keys, _ = keystore.generate_keys(ENV.random_bytes)
+    keystore.save_keys(data_dir.keys, keys, None, ENV.random_bytes)
+    config.save_config(data_dir.config, config.NodeConfig(name=name, port=0, discovery=False))
+
+
+def report_to_parent(**values: Any) -> None:
+    """Print one JSON line for the parent process."""
     print(json.dumps(values), flush=True)
 
 
-def memory_mb() -> float:
-    """Peak resident memory of this process."""
+def get_peak_memory_mb() -> float:
+    """Return the peak resident memory of this process."""
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
 
 
-def prepare(path: Path, count: int, seed: int) -> int:
-    """Write generated listings to a file, a batch at a time; return their size. A list of all would be measured too."""
+def write_listing_batches(path: Path, count: int, seed: int) -> int:
+    """Write generated listings to a file and return their size. Batching keeps them out of peak memory."""
     size = 0
-    listings = Generator(seed).listings(count)
+    listings = ListingGenerator(seed).generate_listings(count)
     with path.open("wb") as file:
-        while rows := [(LISTING, key, value) for key, value in islice(listings, BATCH)]:
+        while rows := [(LISTING, key, value) for key, value in islice(listings, BATCH_SIZE)]:
             size += sum(len(key) + len(value) for _, key, value in rows)
             pickle.dump(rows, file)
     return size
 
 
-def batches(path: Path) -> Iterator[list[tuple[str, bytes, bytes]]]:
-    """Yield what `prepare` wrote."""
+def read_listing_batches(path: Path) -> Iterator[list[tuple[str, bytes, bytes]]]:
+    """Yield the batches written by `write_listing_batches`."""
     with path.open("rb") as file:
         while True:
             try:
@@ -72,133 +74,135 @@ def batches(path: Path) -> Iterator[list[tuple[str, bytes, bytes]]]:
                 return
 
 
-async def author(core: Core, count: int, seed: int) -> None:
-    """Found a co-op, invite, publish, and serve."""
+async def run_author(core: NodeContext, count: int, seed: int) -> None:
+    """Create a co-op, invite the follower, publish listings and serve them."""
 
-    async def work(node: Node) -> None:
-        await node.perform(lambda tables: desk.coop.found(tables, core, name="Benchmark", charter="fast"))
-        made = await node.perform(lambda tables: desk.coop.invite(tables, core, uses=100, days=1, endpoints=[node.url]))
-        say(invitation=made["invitation"])
-        await asyncio.to_thread(sys.stdin.readline)  # the follower has been admitted
-        prepared = core.folder.path.parent / "listings"
-        size = await asyncio.to_thread(prepare, prepared, count, seed)
+    async def work(node: NodeRuntime) -> None:
+        await node.run_action(lambda tables: founding.create_coop(tables, core, name="Benchmark", charter="fast"))
+        result = await node.run_action(
+            lambda tables: founding.create_invitation(tables, core, uses=100, days=1, endpoints=[node.url])
+        )
+        report_to_parent(invitation=result["invitation"])
+        await asyncio.to_thread(sys.stdin.readline)  # Wait until the follower has been admitted.
+        listings_path = core.data_dir.path.parent / "listings"
+        size = await asyncio.to_thread(write_listing_batches, listings_path, count, seed)
         started, cpu = time.perf_counter(), time.process_time()
-        await node.perform(lambda tables: desk.imports.begin(tables, core))
-        for rows in batches(prepared):
-            await node.perform(lambda tables, rows=rows: desk.imports.add_rows(tables, core, rows=rows))  # type: ignore[misc]
-        await node.perform(lambda tables: desk.imports.finish(tables, core))
-        durable = time.perf_counter() - started
-        await searchable(node)
-        say(
-            published_seconds=durable,
+        await node.run_action(lambda tables: import_operations.begin_import(tables, core))
+        for rows in read_listing_batches(listings_path):
+            await node.run_action(lambda tables, rows=rows: import_operations.add_import_rows(tables, core, rows=rows))  # type: ignore[misc]
+        await node.run_action(lambda tables: import_operations.finish_import(tables, core))
+        durable_s = time.perf_counter() - started
+        await wait_until_indexed(node)
+        report_to_parent(
+            published_seconds=durable_s,
             searchable_seconds=time.perf_counter() - started,
             cpu_seconds=time.process_time() - cpu,
             listing_bytes=size / count,
-            memory_mb=memory_mb(),
+            memory_mb=get_peak_memory_mb(),
         )
         await asyncio.to_thread(sys.stdin.readline)
-        say(memory_mb=memory_mb(), cpu_seconds=time.process_time())
+        report_to_parent(memory_mb=get_peak_memory_mb(), cpu_seconds=time.process_time())
         raise asyncio.CancelledError
 
-    await run(core, work)
+    await serve_while(core, work)
 
 
-async def follower(core: Core, count: int) -> None:
-    """Join, then bring everything here."""
+async def run_follower(core: NodeContext, count: int) -> None:
+    """Replicate all listings and report the timings."""
 
-    async def work(node: Node) -> None:
-        while not node.gossiper.linked():
+    async def work(node: NodeRuntime) -> None:
+        while not node.gossiper.get_connections():
             await asyncio.sleep(0.001)
         started, cpu = time.perf_counter(), time.process_time()
-        stored = None
+        stored_s = None
         while True:
-            held = await node.read(_counts)
-            if held >= count and stored is None:
-                stored = time.perf_counter() - started
-            if stored is not None and node.follower.done_seq >= node.core.store.read(_last):
+            stored_count = await node.read(_count_listings)
+            if stored_count >= count and stored_s is None:
+                stored_s = time.perf_counter() - started
+            if stored_s is not None and node.indexer.searchable_seq >= node.context.database.read(_get_last_change):
                 break
-            await asyncio.sleep(max(0.01, count / 1e7))  # each look takes the interpreter from the writer
+            await asyncio.sleep(max(0.01, count / 1e7))  # Polling competes with the writer for the GIL.
         seconds = time.perf_counter() - started
-        links = node.gossiper.linked().values()
-        found = node.follower.search("", 1, 0).total
-        say(
+        connections = node.gossiper.get_connections().values()
+        searchable_count = node.indexer.search("", 1, 0).total
+        report_to_parent(
             seconds=seconds,
-            stored_seconds=stored,
+            stored_seconds=stored_s,
             cpu_seconds=time.process_time() - cpu,
-            wire_bytes=sum(link.bytes_in for link in links),
-            found=found,
-            memory_mb=memory_mb(),
-            disk_bytes=sum(one.stat().st_size for one in core.folder.path.rglob("*") if one.is_file()),
+            wire_bytes=sum(connection.bytes_in for connection in connections),
+            found=searchable_count,
+            memory_mb=get_peak_memory_mb(),
+            disk_bytes=sum(file.stat().st_size for file in core.data_dir.path.rglob("*") if file.is_file()),
         )
         raise asyncio.CancelledError
 
-    await run(core, work)
+    await serve_while(core, work)
 
 
-async def searchable(node: Node) -> None:
-    """Wait until the index has followed the store."""
-    while node.follower.done_seq < await node.read(_last):
+async def wait_until_indexed(node: NodeRuntime) -> None:
+    """Wait until the index has caught up with the database."""
+    while node.indexer.searchable_seq < await node.read(_get_last_change):
         await asyncio.sleep(0.01)
 
 
-def _last(tables: Any) -> int:
+def _get_last_change(tables: Any) -> int:
     return int(tables.catalogue.last_change())
 
 
-def _counts(tables: Any) -> int:
+def _count_listings(tables: Any) -> int:
     return int(tables.catalogue.count(LISTING))
 
 
-async def run(core: Core, work: Any) -> None:
-    """Serve and do *work* beside it; end when it ends."""
+async def serve_while(core: NodeContext, work: Any) -> None:
+    """Serve the node until *work* finishes."""
     tasks: list[asyncio.Task[None]] = []
     main = asyncio.current_task()
 
-    def ready(node: Node) -> None:
+    def start_work(node: NodeRuntime) -> None:
         task = asyncio.create_task(work(node))
         tasks.append(task)
 
-        def ended(done: asyncio.Task[None]) -> None:
+        def on_done(done: asyncio.Task[None]) -> None:
             if not done.cancelled() and done.exception() is not None:
                 print(repr(done.exception()), file=sys.stderr)
             if main is not None:
                 main.cancel()
 
-        task.add_done_callback(ended)
+        task.add_done_callback(on_done)
 
     try:
-        await serve(core, on_ready=ready)
+        await serve(core, on_ready=start_work)
     except asyncio.CancelledError:
         pass
 
 
-async def join_and_leave(core: Core, invitation: str) -> None:
-    """Join and stay until admitted."""
-    await join(core, invitation)
+async def join_and_leave(core: NodeContext, invitation: str) -> None:
+    """Join a co-op and exit once admitted."""
+    await join_coop(core, invitation)
 
-    async def work(node: Node) -> None:
+    async def work(node: NodeRuntime) -> None:
         while not core.is_member:
             await asyncio.sleep(0.05)
         await asyncio.sleep(0.2)
         raise asyncio.CancelledError
 
-    await run(core, work)
-    say(joined=True)
+    await serve_while(core, work)
+    report_to_parent(joined=True)
 
 
 def main() -> None:
-    """Run one role."""
-    role, path, *rest = sys.argv[1:]
+    """Run the role given on the command line."""
+    role, path, *args = sys.argv[1:]
     if role == "make":
-        make(Path(path), rest[0])
+        init_data_dir(Path(path), args[0])
         return
-    core, lock = open_core(Folder(Path(path)), WORLD, None)
+    core, lock = open_context(DataDirectory(Path(path)), ENV, None)
     if role == "author":
-        asyncio.run(author(core, int(rest[0]), int(rest[1])))
+        asyncio.run(run_author(core, int(args[0]), int(args[1])))
     elif role == "join":
-        asyncio.run(join_and_leave(core, rest[0]))
+        asyncio.run(join_and_leave(core, args[0]))
     else:
-        asyncio.run(follower(core, int(rest[0])))
+        asyncio.run(run_follower(core, int(args[0])))
     lock.release()
 
 

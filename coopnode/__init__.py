@@ -1,6 +1,6 @@
-"""The node that each member of a sales co-operative runs: store, network, HTTP, pages, command line.
+"""The node run by each member of a sales co-operative: database, network, HTTP API, web UI and CLI.
 
-The rules live in the package `protocol`; everything here needs the world.
+The pure protocol rules are in the `protocol` package; this package does the I/O.
 """
 
 __version__ = "0.1.0"

@@ -1,4 +1,4 @@
-"""Lets `python -m coopnode` do what the command `coopnode` does."""
+"""Entry point for `python -m coopnode`."""
 
 from coopnode.cli import main
 

@@ -1,7 +1,7 @@
-"""What holds for every test: no skips where everything is required.
+"""Shared pytest configuration: the PostgreSQL option and the no-skip policy.
 
-A test that needs more than Python skips with its reason on a bare machine. `.ci/run` installs what they need
-and sets REQUIRE_ALL=1; from then on a skip would hide that something was not tested, so it fails.
+A test that needs more than Python is skipped, with a reason, if the tool is missing. `.ci/run` installs all tools and
+sets REQUIRE_ALL=1, which turns skips into failures so that they cannot hide untested code.
 """
 
 from __future__ import annotations
@@ -15,22 +15,24 @@ from typing import Any
 
 import pytest
 
-E2E = Path(__file__).resolve().parent / "e2e"
-SHARED = Path(__file__).resolve().parents[2] / "shared"
-"""Published vectors and real exports, kept beside this repository where they are at hand. Not everybody has them."""
-REQUIRED = os.environ.get("REQUIRE_ALL") == "1"
+from coopnode.node import registry  # noqa: F401 (until operations and message handlers are registered explicitly)
+
+E2E_DIR = Path(__file__).resolve().parent / "e2e"
+SHARED_DIR = Path(__file__).resolve().parents[2] / "shared"
+"""Optional directory next to the repository with published vectors and real exports."""
+REQUIRE_ALL = os.environ.get("REQUIRE_ALL") == "1"
 
 
-def why_not_allowed(report: pytest.TestReport | pytest.CollectReport) -> str | None:
-    """Return the reason of a skip that counts as a failure here; None for everything else."""
-    if not REQUIRED or not report.skipped or hasattr(report, "wasxfail"):
+def get_skip_failure(report: pytest.TestReport | pytest.CollectReport) -> str | None:
+    """Return a failure message if the report is a forbidden skip, otherwise None."""
+    if not REQUIRE_ALL or not report.skipped or hasattr(report, "wasxfail"):
         return None
     reason = str(report.longrepr[2] if isinstance(report.longrepr, tuple) else report.longrepr)
     reason = reason.removeprefix("Skipped: ")
-    if reason.startswith("shared:") and not SHARED.exists():
+    if reason.startswith("shared:") and not SHARED_DIR.exists():
         return None
     if reason.startswith(("kernel:", "history:")):
-        return None  # rights that this machine does not give, commits that were not fetched: nothing to be installed
+        return None  # missing privileges or unfetched commits cannot be fixed by installing something
     return f"skipped, but REQUIRE_ALL=1 allows no skips: {reason}"
 
 
@@ -40,76 +42,76 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def postgresql(request: pytest.FixtureRequest) -> Iterator[None]:
-    """End the server that tests may have started; with --postgresql, let every store that is opened lie in it."""
-    from tests import postgres
+    """With --postgresql, redirect all databases to PostgreSQL. Remove the test server afterwards."""
+    from tests.support import postgres
 
     with pytest.MonkeyPatch.context() as patch:
         if request.config.getoption("--postgresql"):
-            from coopnode.store import database
-            from tests.e2e.shops import Shop
-            from tests.lodging import Lodger
+            from coopnode.storage import database
+            from tests.e2e.shop_process import ShopProcess
+            from tests.support.postgres_backend import RedirectedDatabase
 
-            patch.setattr(database, "Store", Lodger)
-            patch.setattr(Shop, "store_of", postgres.server().url)
+            patch.setattr(database, "Database", RedirectedDatabase)
+            patch.setattr(ShopProcess, "store_of", postgres.get_server().url)
         yield
-    if postgres.server.cache_info().currsize:
-        postgres.server().remove()
+    if postgres.get_server.cache_info().currsize:
+        postgres.get_server().remove()
 
 
 @pytest.fixture(autouse=True)
-def closed_stores(postgresql: None) -> Iterator[None]:
-    """Close what a test has left open in PostgreSQL."""
-    from tests import postgres
+def close_postgres_databases(postgresql: None) -> Iterator[None]:
+    """Close the PostgreSQL databases that a test left open."""
+    from tests.support import postgres
 
     yield
-    if postgres.server.cache_info().currsize:
-        postgres.server().close_stores()
+    if postgres.get_server.cache_info().currsize:
+        postgres.get_server().close_databases()
 
 
 @pytest.fixture(autouse=True)
-def lodgers(request: pytest.FixtureRequest) -> Iterator[None]:
-    """With --postgresql, close what a test has left open; what several tests share stays."""
+def discard_redirected_databases(request: pytest.FixtureRequest) -> Iterator[None]:
+    """With --postgresql, discard databases that a test left open, except those of wider fixtures."""
     if not request.config.getoption("--postgresql"):
         yield
         return
-    from tests.lodging import opened
+    from tests.support.postgres_backend import open_databases
 
-    shared = set(opened)
+    already_open = set(open_databases)
     yield
-    for one in set(opened) - shared:
-        one.abandon()
+    for open_database in set(open_databases) - already_open:
+        open_database.discard()
 
 
 def pytest_configure() -> None:
-    """Listen to Ctrl-C even where a shell has started all this in the background: the processes of tests inherit it."""
+    """Restore the SIGINT handler, which shells disable for background jobs and subprocesses inherit."""
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN and threading.current_thread() is threading.main_thread():
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Whatever lies in tests/e2e starts real processes; what is about the file has no sense in PostgreSQL."""
+    """Mark tests in tests/e2e as e2e, and deselect SQLite-only tests under --postgresql."""
     if config.getoption("--postgresql"):
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("on_file")])
         items[:] = [item for item in items if not item.get_closest_marker("on_file")]
     for item in items:
-        if E2E in item.path.parents:
+        if E2E_DIR in item.path.parents:
             item.add_marker(pytest.mark.e2e)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport() -> Generator[None, Any, Any]:
     report = yield
-    return _judged(report)
+    return _fail_forbidden_skip(report)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_make_collect_report() -> Generator[None, Any, Any]:
     report = yield
-    return _judged(report)
+    return _fail_forbidden_skip(report)
 
 
-def _judged(report: Any) -> Any:
-    why = why_not_allowed(report)
-    if why is not None:
-        report.outcome, report.longrepr = "failed", why
+def _fail_forbidden_skip(report: Any) -> Any:
+    message = get_skip_failure(report)
+    if message is not None:
+        report.outcome, report.longrepr = "failed", message
     return report

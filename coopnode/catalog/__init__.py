@@ -1,1 +1,1 @@
-"""What buyers look through: search over everybody's listings. Never decides what is true; the store does."""
+"""Read side of the catalog: search and queries over all members' listings. The database is the source of truth."""

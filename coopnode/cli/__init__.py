@@ -1,7 +1,7 @@
-"""The command line: what a member types, turned into operations of the own node.
+"""The command line interface.
 
-Never opens the database while a node runs there: it asks that node over its control socket. Heavy libraries
-are imported by the commands that need them, so that `coopnode --help` answers at once.
+While a node is running, commands use its control socket and never open the database. Heavy modules are imported lazily
+to keep `coopnode --help` fast.
 """
 
 from __future__ import annotations
@@ -11,121 +11,121 @@ from pathlib import Path
 import click
 
 from coopnode import __version__
-from coopnode.cli import (
-    backing,
+from coopnode.cli.commands import (
+    backup,
     brand,
     coop,
-    dealing,
-    delivery,
+    db,
     demo,
     discount,
     doctor,
-    exporting,
-    feeding,
+    feed,
+    group_buy,
     guide,
-    hosting,
-    importing,
-    keys,
-    lists,
+    host,
+    init,
+    inventory,
+    inventory_export,
+    inventory_import,
+    invoice,
+    key,
     login,
     minutes,
-    node,
-    ordering,
-    papers,
+    order,
+    order_actions,
+    pickup_route,
     policy,
-    pooling,
-    purse,
-    references,
-    reordering,
+    reorder,
+    rfq,
     room,
-    running,
-    searching,
-    serving,
-    setup,
-    shop,
-    simulating,
-    stock,
-    storing,
+    run,
+    search,
+    shipping,
+    shopping,
+    simulate,
+    status,
+    storefront,
     sync,
-    touring,
-    verifying,
+    testimonial,
+    treasury,
+    verify,
     vote,
-    wanted,
-    working,
+    worker,
 )
-from coopnode.cli.root import Root, State, shows_example
-from coopnode.folder import ENVIRONMENT, Folder, default_folder
+from coopnode.cli.commands import service as service_commands
+from coopnode.cli.context import CliContext, RootGroup, with_examples
+from coopnode.common.data_dir import HOME_ENV_VAR, DataDirectory, get_default_data_dir
 
 __all__ = ["main"]
 
 
-@click.group(cls=Root)
+@click.group(cls=RootGroup)
 @click.version_option(__version__, prog_name="coopnode", message="%(prog)s %(version)s")
 @click.option(
     "--home",
     type=click.Path(path_type=Path, file_okay=False, readable=False),
-    envvar=ENVIRONMENT,
+    envvar=HOME_ENV_VAR,
     show_envvar=True,
     help="Data folder of the node; without it ~/.local/share/coopnode.",
 )
-@shows_example("coopnode init --name 'Mill Street Bakery'", "coopnode --home /srv/shop status")
+@with_examples("coopnode init --name 'Mill Street Bakery'", "coopnode --home /srv/shop status")
 @click.pass_context
 def main(context: click.Context, home: Path | None) -> None:
-    """Run your node of a sales co-operative: publish stock, search everybody's, vote."""
-    folder = Folder(home if home is not None else default_folder())
-    folder.check_open()
-    context.obj = State(folder)
+    """Run your node of a sales co-operative: sell, search, vote."""
+    data_dir = DataDirectory(home if home is not None else get_default_data_dir())
+    data_dir.check_accessible()
+    context.obj = CliContext(data_dir)
 
 
 for command in (
-    setup.init,
+    init.init,
     coop.coop,
-    running.run,
-    running.stop,
-    running.restart,
+    run.run,
+    run.stop,
+    run.restart,
     login.login,
-    serving.service,
-    stock.stock,
-    feeding.feed,
-    reordering.reorder,
-    hosting.host,
-    searching.search,
+    service_commands.service,
+    inventory.inventory,
+    feed.feed,
+    reorder.reorder,
+    host.host,
+    search.search,
     vote.vote,
     policy.policy,
-    purse.purse,
+    treasury.treasury,
     guide.guide,
     brand.brand,
     minutes.minutes,
-    verifying.verify,
-    node.status,
+    verify.verify,
+    status.status,
     doctor.doctor,
-    node.peers,
-    node.notify,
+    status.peers,
+    status.notify,
     sync.sync,
-    node.takeover,
-    node.publish,
-    setup.profile,
-    delivery.delivery,
+    status.takeover,
+    status.publish,
+    init.profile,
+    shipping.shipping,
     discount.discount,
-    dealing.order,
-    ordering.letters,
-    papers.papers,
-    touring.tour,
-    pooling.pool,
+    order_actions.order,
+    order.show_outbox,
+    invoice.invoice_settings,
+    pickup_route.pickup_route,
+    group_buy.group_buy,
     room.room,
-    shop.shop,
-    wanted.wanted,
-    references.reference,
-    lists.lists,
-    keys.key,
-    backing.backup,
-    backing.restore,
-    storing.store,
-    working.worker,
+    storefront.storefront,
+    rfq.rfq,
+    testimonial.testimonial_group,
+    shopping.shopping_list,
+    key.key,
+    backup.backup,
+    backup.restore,
+    db.db,
+    worker.worker,
     demo.demo,
-    simulating.simulate,
+    simulate.simulate,
 ):
     main.add_command(command)
-stock.stock.add_command(importing.import_)
-stock.stock.add_command(exporting.export)
-references.add_to(room.room)
+inventory.inventory.add_command(inventory_import.import_inventory)
+inventory.inventory.add_command(inventory_export.export)
+testimonial.add_room_commands(room.room)

@@ -1,64 +1,76 @@
-"""A node's answers from Python: `Client`, and the types of what is asked and answered.
+"""Python client for a node's public HTTP API, with its request and response types.
 
-Never needs a key, and nothing that does not come with coopnode.
+Needs no API key and no extra dependencies.
 
-    from coopnode.client import Client, ProductsAsked
+    from coopnode.client import ApiClient, ProductSearchRequest
 
-    client = Client("http://127.0.0.1:8420")
-    for product in client.products(ProductsAsked(q="hammer", price_to=2000)):
+    client = ApiClient("http://127.0.0.1:8420")
+    for product in client.search_products(ProductSearchRequest(q="hammer", price_to=2000)):
         print(product.listing.title, product.offers)
 """
 
-from coopnode.client.client import Client
-from coopnode.contract.buying import Change, Listing, Member, SearchAsked, Status
-from coopnode.contract.curating import Storefront, WholeStorefront
-from coopnode.contract.deciding import Proposal, WholeProposal
-from coopnode.contract.ordering import (
-    Amount,
-    BasketAsked,
-    BasketEstimated,
-    BasketFollowed,
-    BasketItem,
-    BasketSent,
-    OrderSent,
-    Person,
-    StepSent,
+from coopnode.catalog.product_schemas import (
+    OfferFilterRequest,
+    OfferSchema,
+    ProductOffersResponse,
+    ProductSchema,
+    ProductSearchRequest,
 )
-from coopnode.contract.products import Offer, Offers, Product, ProductsAsked, Where
-from coopnode.contract.rooming import ActSent, RoomOpened, RoomSent, WholeRoom
-from coopnode.contract.shopping import ListMatched, ListSent, TripPlanned, TripSent
+from coopnode.catalog.schemas import (
+    ChangeEventSchema,
+    ListingSchema,
+    ListingSearchRequest,
+    MemberSchema,
+    NodeStatusResponse,
+)
+from coopnode.client.client import ApiClient
+from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionRequest, RoomResponse
+from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.sales.schemas import (
+    CartEstimateRequest,
+    CartEstimateResponse,
+    CartItemInput,
+    CheckoutRequest,
+    CheckoutResponse,
+    CustomerInput,
+    MoneyInput,
+    OrderEventRequest,
+    SellerOrderInput,
+)
+from coopnode.sales.storefronts.schemas import StorefrontDetailResponse, StorefrontSchema
+from coopnode.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
 
 __all__ = [
-    "ActSent",
-    "Amount",
-    "BasketAsked",
-    "BasketEstimated",
-    "BasketFollowed",
-    "BasketItem",
-    "BasketSent",
-    "Change",
-    "Client",
-    "ListMatched",
-    "ListSent",
-    "Listing",
-    "Member",
-    "Offer",
-    "Offers",
-    "OrderSent",
-    "Person",
-    "Product",
-    "ProductsAsked",
-    "Proposal",
-    "RoomOpened",
-    "RoomSent",
-    "SearchAsked",
-    "Status",
-    "StepSent",
-    "Storefront",
-    "TripPlanned",
-    "TripSent",
-    "Where",
-    "WholeProposal",
-    "WholeRoom",
-    "WholeStorefront",
+    "ApiClient",
+    "CartEstimateRequest",
+    "CartEstimateResponse",
+    "CartItemInput",
+    "ChangeEventSchema",
+    "CheckoutRequest",
+    "CheckoutResponse",
+    "CustomerInput",
+    "ListMatchRequest",
+    "ListMatchResponse",
+    "ListingSchema",
+    "ListingSearchRequest",
+    "MemberSchema",
+    "MoneyInput",
+    "NodeStatusResponse",
+    "OfferFilterRequest",
+    "OfferSchema",
+    "OpenRoomRequest",
+    "OpenRoomResponse",
+    "OrderEventRequest",
+    "ProductOffersResponse",
+    "ProductSchema",
+    "ProductSearchRequest",
+    "ProposalDetailResponse",
+    "ProposalSchema",
+    "RoomActionRequest",
+    "RoomResponse",
+    "SellerOrderInput",
+    "StorefrontDetailResponse",
+    "StorefrontSchema",
+    "TripPlanRequest",
+    "TripPlanResponse",
 ]

@@ -1,7 +1,7 @@
-"""What can be asked of a node, by name.
+"""High-level API client.
 
-Never holds more than one part of a list. Lists are read on as they are gone through, so a loop may stop early; what is
-not here by name is one `ask` away, with the operations of `coopnode.contract`.
+Lists are fetched lazily, one page at a time. For an endpoint without a method here, pass its definition to `get` or
+`post`.
 """
 
 from __future__ import annotations
@@ -11,161 +11,174 @@ from collections.abc import Iterator
 
 import msgspec
 
-from coopnode.client.calling import BROKEN, Caller
-from coopnode.contract import operations
-from coopnode.contract.buying import (
-    Change,
-    ChangesAsked,
-    ExportAsked,
-    Listing,
-    Member,
-    SearchAsked,
-    Sought,
-    Status,
+from coopnode.catalog.product_schemas import (
+    OfferFilterRequest,
+    ProductOffersResponse,
+    ProductSchema,
+    ProductSearchRequest,
 )
-from coopnode.contract.curating import Storefronts, WholeStorefront
-from coopnode.contract.deciding import Proposal, WholeProposal
-from coopnode.contract.ordering import BasketAsked, BasketEstimated, BasketFollowed, BasketSent, StepSent
-from coopnode.contract.products import Offers, Product, ProductsAsked, Where
-from coopnode.contract.rooming import ActSent, RoomOpened, RoomSent, WholeRoom
-from coopnode.contract.shopping import ListMatched, ListSent, TripPlanned, TripSent
-from coopnode.errors import NodeError
+from coopnode.catalog.schemas import (
+    ChangeEventSchema,
+    ChangeStreamRequest,
+    ListingExportRequest,
+    ListingSchema,
+    ListingSearchRequest,
+    MemberSchema,
+    NodeStatusResponse,
+    RfqSchema,
+)
+from coopnode.client.transport import CONNECTION_ERRORS, HttpTransport
+from coopnode.common.errors import NodeError
+from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionRequest, RoomResponse
+from coopnode.governance.schemas import ProposalDetailResponse, ProposalSchema
+from coopnode.sales.schemas import (
+    CartEstimateRequest,
+    CartEstimateResponse,
+    CheckoutRequest,
+    CheckoutResponse,
+    OrderEventRequest,
+)
+from coopnode.sales.storefronts.schemas import StorefrontDetailResponse, StorefrontListResponse
+from coopnode.shopping.schemas import ListMatchRequest, ListMatchResponse, TripPlanRequest, TripPlanResponse
+from coopnode.web.api import endpoints
 
-RETRY_SECONDS = 5.0
-_MOST_TRIES = 5
+RETRY_DELAY_S = 5.0
+_MAX_RETRIES = 5
 
 
-class Client(Caller):
-    """Asks the node at *url*. All methods raise NodeError, whose text says what to do."""
+class ApiClient(HttpTransport):
+    """Client for the node at *url*. All methods raise NodeError on failure."""
 
     def __init__(self, url: str = "http://127.0.0.1:8420", *, timeout_s: float = 60.0) -> None:
         super().__init__(url, timeout_s)
 
-    def status(self) -> Status:
-        """Return what the node says of itself."""
-        return self.ask(operations.STATUS)
+    def get_status(self) -> NodeStatusResponse:
+        """Return the node's status."""
+        return self.get(endpoints.STATUS)
 
-    # ── buying ────────────────────────────────────────────────────────────────────────────────────
+    # Shopping
 
-    def products(self, asked: ProductsAsked) -> Iterator[Product]:
-        """Yield what is found, the best first, each thing once."""
-        return (one for part in self.parts(operations.PRODUCTS, asked) for one in part.products)
+    def search_products(self, params: ProductSearchRequest) -> Iterator[ProductSchema]:
+        """Yield matching products, best match first."""
+        return (product for page in self.iter_pages(endpoints.PRODUCTS, params) for product in page.products)
 
-    def offers(self, number: str, asked: Where | None = None) -> Offers:
-        """Return all who sell a product, by its number."""
-        return self.ask(operations.PRODUCT, asked, number=number)
+    def get_offers(self, number: str, params: OfferFilterRequest | None = None) -> ProductOffersResponse:
+        """Return all offers for a product, by product number."""
+        return self.get(endpoints.PRODUCT, params, number=number)
 
-    def listings(self, asked: SearchAsked) -> Iterator[Listing]:
-        """Yield the listings that are found, the best first."""
-        return (one for part in self.parts(operations.LISTINGS, asked) for one in part.listings)
+    def search_listings(self, params: ListingSearchRequest) -> Iterator[ListingSchema]:
+        """Yield matching listings, best match first."""
+        return (listing for page in self.iter_pages(endpoints.LISTINGS, params) for listing in page.listings)
 
-    def listing(self, member: str, sku: str) -> Listing:
+    def get_listing(self, member: str, sku: str) -> ListingSchema:
         """Return one listing."""
-        return self.ask(operations.LISTING, member=member, sku=sku)
+        return self.get(endpoints.LISTING, member=member, sku=sku)
 
-    def members(self) -> Iterator[Member]:
-        """Yield the members of the co-op by name."""
-        return (one for part in self.parts(operations.MEMBERS) for one in part.members)
+    def list_members(self) -> Iterator[MemberSchema]:
+        """Yield the co-op's members, sorted by name."""
+        return (member for page in self.iter_pages(endpoints.MEMBERS) for member in page.members)
 
-    def member(self, member: str) -> Member:
+    def get_member(self, member: str) -> MemberSchema:
         """Return one member."""
-        return self.ask(operations.MEMBER, member=member)
+        return self.get(endpoints.MEMBER, member=member)
 
-    def storefronts(self, member: str) -> Storefronts:
-        """Return the storefronts of a member."""
-        return self.ask(operations.STOREFRONTS, member=member)
+    def list_storefronts(self, member: str) -> StorefrontListResponse:
+        """Return a member's storefronts."""
+        return self.get(endpoints.STOREFRONTS, member=member)
 
-    def storefront(self, member: str, key: str) -> WholeStorefront:
-        """Return one with all that stands in it."""
-        return self.ask(operations.STOREFRONT, member=member, front=key)
+    def get_storefront(self, member: str, key: str) -> StorefrontDetailResponse:
+        """Return a storefront with its sections and items."""
+        return self.get(endpoints.STOREFRONT, member=member, front=key)
 
-    def match_list(self, sent: ListSent) -> ListMatched:
-        """Return who has what is on a shopping list."""
-        return self.send(operations.LIST_MATCH, sent)
+    def match_shopping_list(self, request: ListMatchRequest) -> ListMatchResponse:
+        """Find sellers for the items on a shopping list."""
+        return self.post(endpoints.SHOPPING_LIST_MATCH, request)
 
-    def plan_trip(self, sent: TripSent) -> TripPlanned:
-        """Return plans for the way to everything on a shopping list, the one that was asked for first."""
-        return self.send(operations.LIST_PLAN, sent)
+    def plan_trip(self, request: TripPlanRequest) -> TripPlanResponse:
+        """Return trip plans that cover a shopping list, the requested plan first."""
+        return self.post(endpoints.SHOPPING_LIST_PLAN, request)
 
-    def estimate_basket(self, sent: BasketAsked) -> BasketEstimated:
-        """Return what a basket over several owners would cost."""
-        return self.send(operations.BASKET_ESTIMATE, sent)
+    def estimate_cart(self, request: CartEstimateRequest) -> CartEstimateResponse:
+        """Estimate the cost of a multi-seller cart."""
+        return self.post(endpoints.CART_ESTIMATE, request)
 
-    def order_basket(self, sent: BasketSent) -> BasketFollowed:
-        """Order for a guest. Keep the link in the answer: it is the only way back to the orders."""
-        return self.send(operations.BASKET_SEND, sent)
+    def check_out(self, request: CheckoutRequest) -> CheckoutResponse:
+        """Place guest orders. Save the returned `link`: it is the only way to access them."""
+        return self.post(endpoints.CHECKOUT, request)
 
-    def orders(self, link: str) -> BasketFollowed:
-        """Return how the orders of a basket stand."""
-        return self.ask(operations.BASKET_FOLLOW, link=link)
+    def get_orders(self, access_token: str) -> CheckoutResponse:
+        """Return the current state of a checkout's orders."""
+        return self.get(endpoints.CHECKOUT_ORDERS, link=access_token)
 
-    def say(self, link: str, sent: StepSent) -> BasketFollowed:
-        """Say something in one of them, as their buyer."""
-        return self.send(operations.BASKET_SAY, sent, link=link)
+    def submit_order_event(self, access_token: str, request: OrderEventRequest) -> CheckoutResponse:
+        """Submit an event to one of a checkout's orders as the buyer."""
+        return self.post(endpoints.ORDER_EVENT, request, link=access_token)
 
-    def open_room(self, sent: RoomSent) -> RoomOpened:
-        """Open a goal room for a guest. Keep the link in the answer: it is the only way back into the room."""
-        return self.send(operations.ROOM_OPEN, sent)
+    def open_room(self, request: OpenRoomRequest) -> OpenRoomResponse:
+        """Open a goal room as a guest. Save the returned `link`: it is the only way to access the room."""
+        return self.post(endpoints.ROOM_OPEN, request)
 
-    def room(self, link: str) -> WholeRoom:
-        """Return a goal room as a guest sees it."""
-        return self.ask(operations.ROOM, link=link)
+    def get_room(self, access_token: str) -> RoomResponse:
+        """Return the guest view of a goal room."""
+        return self.get(endpoints.ROOM, link=access_token)
 
-    def act(self, link: str, sent: ActSent) -> WholeRoom:
-        """Do something in it."""
-        return self.send(operations.ROOM_ACT, sent, link=link)
+    def submit_room_action(self, access_token: str, request: RoomActionRequest) -> RoomResponse:
+        """Perform an action in a goal room."""
+        return self.post(endpoints.ROOM_ACTION, request, link=access_token)
 
-    def wanted(self) -> Iterator[Sought]:
-        """Yield what members look for and nobody offers, the latest first."""
-        return (one for part in self.parts(operations.WANTED) for one in part.wanted)
+    def list_rfqs(self) -> Iterator[RfqSchema]:
+        """Yield members' requests for quotation, newest first."""
+        return (rfq for page in self.iter_pages(endpoints.RFQS) for rfq in page.wanted)
 
-    # ── deciding ──────────────────────────────────────────────────────────────────────────────────
+    # Governance
 
-    def proposals(self) -> Iterator[Proposal]:
-        """Yield the proposals: those under way first, then the latest."""
-        return (one for part in self.parts(operations.PROPOSALS) for one in part.proposals)
+    def list_proposals(self) -> Iterator[ProposalSchema]:
+        """Yield proposals: active ones first, then newest first."""
+        return (proposal for page in self.iter_pages(endpoints.PROPOSALS) for proposal in page.proposals)
 
-    def proposal(self, proposal: str) -> WholeProposal:
-        """Return one proposal with everything that was said about it."""
-        return self.ask(operations.PROPOSAL, id=proposal)
+    def get_proposal(self, proposal: str) -> ProposalDetailResponse:
+        """Return a proposal with its ballots and comments."""
+        return self.get(endpoints.PROPOSAL, id=proposal)
 
-    # ── everything, and what changes ──────────────────────────────────────────────────────────────
+    # Export and change stream
 
-    def export(self, member: str = "") -> Iterator[Listing]:
-        """Yield all listings, or those of a member. Goes on by itself where the line has broken."""
-        after, tries = "", _MOST_TRIES  # who has never heard anything does not wait for more
+    def export_listings(self, member: str = "") -> Iterator[ListingSchema]:
+        """Yield all listings, or one member's. Resumes automatically after a lost connection."""
+        after, retries = "", _MAX_RETRIES  # do not retry if the first request fails
         while True:
             try:
-                for line in self.lines(self.address(operations.EXPORT, ExportAsked(member=member, after=after))):
-                    one = msgspec.json.decode(line, type=Listing)
-                    after, tries = f"{one.member}/{one.sku}", 0
-                    yield one
+                for line in self.iter_lines(
+                    self.build_url(endpoints.EXPORT, ListingExportRequest(member=member, after=after))
+                ):
+                    listing = msgspec.json.decode(line, type=ListingSchema)
+                    after, retries = f"{listing.member}/{listing.sku}", 0
+                    yield listing
                 return
-            except (*BROKEN, NodeError) as error:
-                tries = _again(tries, error)
+            except (*CONNECTION_ERRORS, NodeError) as error:
+                retries = _wait_for_retry(retries, error)
 
-    def changes(self, after: str = "") -> Iterator[Change]:
-        """Yield changes as they come, without end. Goes on by itself where the line has broken."""
-        tries = _MOST_TRIES
+    def stream_changes(self, after: str = "") -> Iterator[ChangeEventSchema]:
+        """Yield change events indefinitely. Resumes automatically after a lost connection."""
+        retries = _MAX_RETRIES
         while True:
             try:
-                for line in self.lines(self.address(operations.CHANGES, ChangesAsked(after=after))):
+                for line in self.iter_lines(self.build_url(endpoints.CHANGES, ChangeStreamRequest(after=after))):
                     name, _, value = line.decode().partition(": ")
                     if name == "id":
-                        after, tries = value, 0
+                        after, retries = value, 0
                     if name == "data":
-                        yield msgspec.json.decode(value, type=Change)
-            except (*BROKEN, NodeError) as error:
-                tries = _again(tries, error)
+                        yield msgspec.json.decode(value, type=ChangeEventSchema)
+            except (*CONNECTION_ERRORS, NodeError) as error:
+                retries = _wait_for_retry(retries, error)
             else:
-                tries = _again(tries, ConnectionError("the node has ended the line"))
+                retries = _wait_for_retry(retries, ConnectionError("the node has ended the line"))
 
 
-def _again(tries: int, error: Exception) -> int:
-    """Wait before the next try. Raises NodeError where too many have brought nothing, or waiting will not help."""
-    if isinstance(error, NodeError) and (tries >= _MOST_TRIES or error.status not in (429, 503)):
+def _wait_for_retry(retries: int, error: Exception) -> int:
+    """Sleep and return the new retry count. Raises NodeError if retries are exhausted or pointless."""
+    if isinstance(error, NodeError) and (retries >= _MAX_RETRIES or error.status not in (429, 503)):
         raise error
-    if tries >= _MOST_TRIES:
+    if retries >= _MAX_RETRIES:
         raise NodeError(f"The line to the node has broken: {error}.", status=503, problem="unreachable") from error
-    time.sleep(RETRY_SECONDS)
-    return tries + 1
+    time.sleep(RETRY_DELAY_S)
+    return retries + 1

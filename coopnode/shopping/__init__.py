@@ -1,1 +1,1 @@
-"""Shopping lists: what a line means, who has it, and the trip or the deliveries that bring it home."""
+"""Shopping lists: parsing, product matching, and planning of pickups and deliveries."""

@@ -1,12 +1,7 @@
-"""For each line of a shopping list, who in the co-op has it.
+"""Matching of shopping list lines against the local catalog.
 
-Reads what this node keeps and asks nobody else, so no other node learns what is on a list. The thing to understand: the
-catalogue finds (by number, by words, by words that are like them), `fitting` puts what is found into the order of a
-shopper, `packs` counts, and the buyer's choice has the last word.
-
-    matcher = Matcher(market)
-    match = matcher.match(tables, shelf, read_line("2 kg flour"))
-    match.will_do[0].best.listing["title"]
+No other node learns what is on a list. Search retrieves candidates by code or words, `match_scoring` re-ranks them,
+`packs` computes quantities, and the buyer's preference is applied last.
 """
 
 from __future__ import annotations
@@ -15,234 +10,314 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from coopnode.catalog.market import Market
-from coopnode.catalog.shelf import Json, Shelf
-from coopnode.catalog.wish import Answer, Offer, Product, Sort, Wish
+from coopnode.catalog.models import OfferHit, ProductHit, SearchQuery, SearchResults, SearchSort
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.schemas import Json
 from coopnode.shopping import packs, portions
-from coopnode.shopping.fitting import Fit, Hit, fit
-from coopnode.shopping.line import Line
-from coopnode.shopping.match import Choice, Match, Offered, Reason, Thing
-from coopnode.shopping.packs import Told, Wanted
-from coopnode.store import Tables
+from coopnode.shopping.match_models import LineMatch, LinePreference, MatchedProduct, MatchReason, SellerOffer
+from coopnode.shopping.match_scoring import MatchCandidate, MatchScore, score_hits
+from coopnode.shopping.packs import PackSizeSource, RequiredAmount
+from coopnode.shopping.parser.models import ShoppingListLine
+from coopnode.storage import Transaction
 
-LOOKED_AT = 20
-"""Products that the catalogue brings for a line."""
-RENAMED = 10
-"""And so many that have another name for it."""
-MOST_THINGS = 8
-"""Of them a buyer sees."""
-CHEAPEST, NEAREST = 16, 8
-"""Of many sellers of one thing, so many are looked at."""
-CLOSE = 0.75
-"""What has less of the best one's score is another thing."""
-_AGAINST = frozenset({Reason.UNSAID, Reason.LACKS, Reason.MAYBE, Reason.OTHER_MEASURE})
-"""What makes a thing a substitute."""
-_TOO_MUCH = 3
-"""So many times what is wanted is too much, where less can be had."""
-_NOT_WORDS = str.maketrans({'"': " ", ":": " "})
-"""What is syntax to the catalogue's search is none on a shopping list."""
+MAX_CANDIDATES = 20
+"""Products retrieved per line."""
+MAX_SYNONYM_CANDIDATES = 10
+"""Additional products retrieved through synonyms."""
+MAX_PRODUCTS = 8
+"""Products shown to the buyer per line."""
+MAX_CHEAPEST_OFFERS, MAX_NEAREST_OFFERS = 16, 8
+"""Offers considered per product if there are many."""
+MIN_RELATIVE_SCORE = 0.75
+"""A product scoring below this fraction of the best counts as a different product."""
+_SUBSTITUTE_REASONS = frozenset(
+    {MatchReason.ATTRIBUTE_UNSTATED, MatchReason.MISSING_WORDS, MatchReason.UNCERTAIN, MatchReason.OTHER_MEASURE}
+)
+"""Reasons that make a product a substitute."""
+_MAX_SURPLUS_RATIO = 3
+"""A pack is too large if its surplus ratio exceeds the smallest one by this factor."""
+_QUERY_SYNTAX = str.maketrans({'"': " ", ":": " "})
+"""Search syntax has no special meaning in a shopping list."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Found:
-    """One product as the search has brought it."""
+class _ScoredProduct:
+    """A search result with its match score."""
 
-    product: Product
+    product: ProductHit
     listing: Json
-    fit: Fit
+    match_score: MatchScore
 
 
-class Matcher:
-    """Answers lines from one catalogue. Any thread may ask, each with one snapshot of the store."""
+class ShoppingListMatcher:
+    """Matches lines against one catalog. Thread-safe; each caller passes its own transaction."""
 
-    def __init__(self, market: Market) -> None:
-        self._market = market
+    def __init__(self, search_service: SearchService) -> None:
+        self._search_service = search_service
 
-    def match(
-        self, tables: Tables, shelf: Shelf, line: Line, choice: Choice | None = None, where: Wish | None = None
-    ) -> Match:
-        """Return who has what a line wants. *where* may name a place and criteria: what the sellers must be like."""
-        choice, where = choice or Choice(), where or Wish()
-        sold = portions.whole(line)
-        asked = packs.wanted(sold)
-        found = self._search(tables, shelf, sold, where)
-        rough = [one for each in found if (one := _thing(shelf, asked, each)) is not None]
-        things = [self._with_all(tables, shelf, asked, one, where) for one in _sorted(line, asked, rough, found)]
-        known = {thing.number for thing in things}
-        for number in choice.only - known:  # chosen under other words, or too far down to be found again
-            things.extend(self._chosen(tables, shelf, asked, number, where))
-        things, is_stale = _decided(sorted(things, key=_is_out), choice)
-        return Match(line, asked, tuple(things[:MOST_THINGS]), choice, is_stale)
+    def match_line(
+        self,
+        tx: Transaction,
+        catalog: CatalogReader,
+        line: ShoppingListLine,
+        preference: LinePreference | None = None,
+        filters: SearchQuery | None = None,
+    ) -> LineMatch:
+        """Return the products that match a line. *filters* may restrict location and seller criteria."""
+        preference, filters = preference or LinePreference(), filters or SearchQuery()
+        product_line = portions.to_product_line(line)
+        required = packs.get_required_amount(product_line)
+        scored = self._search(tx, catalog, product_line, filters)
+        preliminary = [
+            candidate for result in scored if (candidate := _build_product(catalog, required, result)) is not None
+        ]
+        products = [
+            self._add_all_offers(tx, catalog, required, candidate, filters)
+            for candidate in _rank_products(line, required, preliminary, scored)
+        ]
+        numbers = {product.number for product in products}
+        for number in preference.only - numbers:  # Chosen under other words, or ranked too low to be retrieved.
+            products.extend(self._load_chosen_product(tx, catalog, required, number, filters))
+        products, is_stale = _apply_preference(sorted(products, key=_is_substitute), preference)
+        return LineMatch(line, required, tuple(products[:MAX_PRODUCTS]), preference, is_stale)
 
-    # ── inside ────────────────────────────────────────────────────────────────────────────────────
+    # Helpers
 
-    def _search(self, tables: Tables, shelf: Shelf, line: Line, where: Wish) -> list[_Found]:
-        """Return what the catalogue finds, the best fit first: by the number, else by the words."""
-        for text in filter(None, (line.code, line.words.translate(_NOT_WORDS).strip())):
-            # The space at the end says that the last word is whole: nobody is typing any more.
-            wish = replace(where, text=f"{text} ", facets=False)
-            products = candidates(partial(self._market.answer, tables), wish)
-            shown = [(one, shelf.listing(one.offer.member_id, one.offer.sku)) for one in products]
-            there = [(product, listing) for product, listing in shown if listing is not None]
-            fits = fit(text, [Hit(listing, product.offer.points) for product, listing in there])
-            if fits and (text != line.code or fits[0].by_code):
-                return [_Found(*there[one.place], one) for one in fits]
+    def _search(
+        self, tx: Transaction, catalog: CatalogReader, line: ShoppingListLine, filters: SearchQuery
+    ) -> list[_ScoredProduct]:
+        """Return scored search results, best first: by product code, or else by words."""
+        for text in filter(None, (line.code, line.words.translate(_QUERY_SYNTAX).strip())):
+            # The trailing space disables prefix matching of the last word.
+            query = replace(filters, text=f"{text} ", facets=False)
+            products = retrieve_candidates(partial(self._search_service.search, tx), query)
+            with_listings = [
+                (result, catalog.get_listing(result.offer.member_id, result.offer.sku)) for result in products
+            ]
+            listed = [(product, listing) for product, listing in with_listings if listing is not None]
+            scores = score_hits(text, [MatchCandidate(listing, product.offer.score) for product, listing in listed])
+            if scores and (text != line.code or scores[0].by_code):
+                return [_ScoredProduct(*listed[score.hit_index], score) for score in scores]
         return []
 
-    def _with_all(self, tables: Tables, shelf: Shelf, asked: Wanted, thing: Thing, where: Wish) -> Thing:
-        """Return a thing with its other sellers, and whether any of them has it."""
-        if thing.sellers > 1:
-            measured = asked if Reason.OTHER_MEASURE not in thing.reasons else Wanted(1)
-            offers = _offers(shelf, measured, self._sellers(tables, thing.number, where))
-            thing = replace(thing, offers=offers or thing.offers)
-        if any(one.is_there for one in thing.offers):
-            return thing
-        return replace(thing, reasons=(*thing.reasons, Reason.SOLD_OUT), will_do=False)
+    def _add_all_offers(
+        self,
+        tx: Transaction,
+        catalog: CatalogReader,
+        required: RequiredAmount,
+        product: MatchedProduct,
+        filters: SearchQuery,
+    ) -> MatchedProduct:
+        """Return a product with all its offers, marked as sold out if none is available."""
+        if product.seller_count > 1:
+            measured = required if MatchReason.OTHER_MEASURE not in product.reasons else RequiredAmount(1)
+            offers = _build_offers(catalog, measured, self._find_offers(tx, product.number, filters))
+            product = replace(product, offers=offers or product.offers)
+        if any(offer.is_available for offer in product.offers):
+            return product
+        return replace(product, reasons=(*product.reasons, MatchReason.SOLD_OUT), is_acceptable=False)
 
-    def _chosen(self, tables: Tables, shelf: Shelf, asked: Wanted, number: int, where: Wish) -> Iterable[Thing]:
-        places = self._sellers(tables, number, where)
-        offers = _offers(shelf, asked, places) or _offers(shelf, Wanted(1), places)
+    def _load_chosen_product(
+        self, tx: Transaction, catalog: CatalogReader, required: RequiredAmount, number: int, filters: SearchQuery
+    ) -> Iterable[MatchedProduct]:
+        search_offers = self._find_offers(tx, number, filters)
+        offers = _build_offers(catalog, required, search_offers) or _build_offers(
+            catalog, RequiredAmount(1), search_offers
+        )
         if offers:
-            gone = () if any(one.is_there for one in offers) else (Reason.SOLD_OUT,)
-            yield Thing(number, offers, len(places), 100, gone)
+            reasons = () if any(offer.is_available for offer in offers) else (MatchReason.SOLD_OUT,)
+            yield MatchedProduct(number, offers, len(search_offers), 100, reasons)
 
-    def _sellers(self, tables: Tables, number: int, where: Wish) -> Sequence[Offer]:
-        """Return who sells a product; of very many, those who ask least and those who are nearest."""
-        by_price = self._market.offers(tables, number, replace(where, sort=Sort.PRICE), joined=False)
-        found = by_price or self._market.offers(tables, number, where, joined=False)  # all on request
-        if len(found) <= CHEAPEST + NEAREST:
-            return found
-        near = sorted(found[CHEAPEST:], key=lambda one: one.distance_m or 0)
-        return (*found[:CHEAPEST], *near[:NEAREST])
-
-
-def candidates(find: Callable[[Wish], Answer], wish: Wish) -> list[Product]:
-    """Return what may answer a line: what has its words, then what has other names for the same things."""
-    answer = find(replace(wish, limit=LOOKED_AT))
-    if answer.loosened:
-        return list(answer.products)  # other names have been tried
-    known = {one.number for one in answer.products}
-    others = find(replace(wish, limit=RENAMED, renamed=True)).products
-    return [*answer.products, *(one for one in others if one.number not in known)]
+    def _find_offers(self, tx: Transaction, number: int, filters: SearchQuery) -> Sequence[OfferHit]:
+        """Return a product's offers, limited to the cheapest and nearest if there are many."""
+        by_price = self._search_service.find_offers(
+            tx, number, replace(filters, sort=SearchSort.PRICE), merge_equivalent=False
+        )
+        offers = by_price or self._search_service.find_offers(
+            tx, number, filters, merge_equivalent=False
+        )  # All prices are on request.
+        if len(offers) <= MAX_CHEAPEST_OFFERS + MAX_NEAREST_OFFERS:
+            return offers
+        near = sorted(offers[MAX_CHEAPEST_OFFERS:], key=lambda offer: offer.distance_m or 0)
+        return (*offers[:MAX_CHEAPEST_OFFERS], *near[:MAX_NEAREST_OFFERS])
 
 
-def _thing(shelf: Shelf, asked: Wanted, found: _Found) -> Thing | None:
-    """Return a product as the one offer shows it that stands for it."""
-    places, reasons = (found.product.offer,), _reasons(found.fit)
-    offers = _offers(shelf, asked, places)
+def retrieve_candidates(find: Callable[[SearchQuery], SearchResults], query: SearchQuery) -> list[ProductHit]:
+    """Return the products matching the query's words, followed by those matching synonyms."""
+    result = find(replace(query, limit=MAX_CANDIDATES))
+    if result.is_partial_match:
+        return list(result.products)  # The relaxed search already tried synonyms.
+    numbers = {product.product_id for product in result.products}
+    others = find(replace(query, limit=MAX_SYNONYM_CANDIDATES, synonyms_only=True)).products
+    return [*result.products, *(product for product in others if product.product_id not in numbers)]
+
+
+def _build_product(catalog: CatalogReader, required: RequiredAmount, scored: _ScoredProduct) -> MatchedProduct | None:
+    """Build a matched product from its representative offer."""
+    search_offers, reasons = (scored.product.offer,), _get_reasons(scored.match_score)
+    offers = _build_offers(catalog, required, search_offers)
     if not offers:
-        # Sold by another measure: one pack of it may still be of use.
-        offers = _offers(shelf, Wanted(1), places)
-        reasons = (*reasons, Reason.OTHER_MEASURE)
+        # Sold by another measure, but one pack may still be useful.
+        offers = _build_offers(catalog, RequiredAmount(1), search_offers)
+        reasons = (*reasons, MatchReason.OTHER_MEASURE)
     if not offers:
         return None
-    if offers[0].pack.told is Told.NOT:
-        reasons = (*reasons, Reason.SIZE_UNKNOWN)
-    fitted = found.fit
-    return Thing(
-        found.product.number, offers, found.product.offers, fitted.confidence, reasons, fitted.lacks, fitted.named
+    if offers[0].pack.size_source is PackSizeSource.UNKNOWN:
+        reasons = (*reasons, MatchReason.SIZE_UNKNOWN)
+    score = scored.match_score
+    return MatchedProduct(
+        scored.product.product_id,
+        offers,
+        scored.product.offer_count,
+        score.confidence,
+        reasons,
+        score.missing_words,
+        score.synonyms,
     )
 
 
-def _is_out(thing: Thing) -> bool:
-    return not thing.will_do
+def _is_substitute(product: MatchedProduct) -> bool:
+    return not product.is_acceptable
 
 
-def _offers(shelf: Shelf, asked: Wanted, places: Iterable[Offer]) -> tuple[Offered, ...]:
-    """Return what each seller asks, the cheapest of those who have it first."""
-    found = []
-    for place in places:
-        listing = shelf.listing(place.member_id, place.sku)
-        if listing is not None and (one := _offered(listing, asked, place.distance_m)) is not None:
-            found.append(one)
-    return tuple(sorted(found, key=_cheapest))
+def _build_offers(
+    catalog: CatalogReader, required: RequiredAmount, search_offers: Iterable[OfferHit]
+) -> tuple[SellerOffer, ...]:
+    """Return each seller's offer, available ones first and then by cost."""
+    offers = []
+    for search_offer in search_offers:
+        listing = catalog.get_listing(search_offer.member_id, search_offer.sku)
+        if listing is not None and (offer := _build_offer(listing, required, search_offer.distance_m)) is not None:
+            offers.append(offer)
+    return tuple(sorted(offers, key=_offer_sort_key))
 
 
-def _offered(listing: Json, asked: Wanted, distance_m: int | None) -> Offered | None:
-    pack = packs.pack(listing, asked)
+def _build_offer(listing: Json, required: RequiredAmount, distance_m: int | None) -> SellerOffer | None:
+    pack = packs.build_pack_option(listing, required)
     if pack is None:
         return None
-    count, there, is_there = pack.needed(asked), None, True
+    quantity, stock_quantity, is_available = pack.get_quantity_needed(required), None, True
     for stock in listing["stock"]:
         if stock["quantity_milli"] is not None:
-            there = pack.there(stock["quantity_milli"])
-        is_there = stock["available"] if there is None else there >= pack.least
-    return Offered(listing, pack, count, pack.cost_minor(count), there, is_there, distance_m)
+            stock_quantity = pack.get_packs_in_stock(stock["quantity_milli"])
+        is_available = stock["available"] if stock_quantity is None else stock_quantity >= pack.min_quantity
+    return SellerOffer(listing, pack, quantity, pack.get_cost_minor(quantity), stock_quantity, is_available, distance_m)
 
 
-def _cheapest(one: Offered) -> tuple[bool, bool, int, int, str, str]:
-    there = one.is_there and (one.stock_packs is None or one.stock_packs >= one.packs)
-    return not there, one.cost_minor is None, one.cost_minor or 0, one.distance_m or 0, *_name(one)
+def _offer_sort_key(offer: SellerOffer) -> tuple[bool, bool, int, int, str, str]:
+    has_enough = offer.is_available and (offer.stock_quantity is None or offer.stock_quantity >= offer.quantity)
+    return (
+        not has_enough,
+        offer.cost_minor is None,
+        offer.cost_minor or 0,
+        offer.distance_m or 0,
+        *_get_listing_id(offer),
+    )
 
 
-def _name(one: Offered) -> tuple[str, str]:
-    return one.listing["member"], one.listing["sku"]
+def _get_listing_id(offer: SellerOffer) -> tuple[str, str]:
+    return offer.listing["member"], offer.listing["sku"]
 
 
-def _reasons(one: Fit) -> tuple[Reason, ...]:
-    if one.by_code:
-        return (Reason.CODE,)
-    if one.lacks:
-        return (Reason.UNSAID if one.is_unsaid and not one.is_other else Reason.LACKS,)
-    if not one.is_sure:
-        return (Reason.MAYBE,)
-    return (Reason.NAMED if one.named else Reason.FITS,)
+def _get_reasons(score: MatchScore) -> tuple[MatchReason, ...]:
+    if score.by_code:
+        return (MatchReason.CODE,)
+    if score.missing_words:
+        return (
+            MatchReason.ATTRIBUTE_UNSTATED
+            if score.is_attribute_unstated and not score.is_other_concept
+            else MatchReason.MISSING_WORDS,
+        )
+    if not score.is_confident:
+        return (MatchReason.UNCERTAIN,)
+    return (MatchReason.SYNONYM if score.synonyms else MatchReason.GOOD_MATCH,)
 
 
-def _sorted(line: Line, asked: Wanted, things: Sequence[Thing], found: Sequence[_Found]) -> list[Thing]:
-    """Put things into the order in which a buyer wants to see them, and say which would do."""
-    fits = {one.product.number: one for one in found}
-    against = _AGAINST
-    if not any(_is_good(one, against) for one in things):
-        against -= {Reason.UNSAID}  # better carrots that may be organic than none
-    first = next((fits[one.number] for one in things if one.number in fits and _is_good(one, against)), None)
-    close: list[Thing] = []
-    others: list[Thing] = []
-    for thing in things:
-        one = fits.get(thing.number)
-        is_close = first is None or one is None or _is_near(one, first)
-        (close if _is_good(thing, against) and is_close else others).append(thing)
-    least = min((_surplus(asked, thing) for thing in close), default=1.0)
-    done, large = [], []
-    for thing in close:
-        if _surplus(asked, thing) > _TOO_MUCH * max(least, 1):
-            large.append(replace(thing, reasons=(*thing.reasons, Reason.TOO_MUCH)))
+def _rank_products(
+    line: ShoppingListLine,
+    required: RequiredAmount,
+    products: Sequence[MatchedProduct],
+    scored: Sequence[_ScoredProduct],
+) -> list[MatchedProduct]:
+    """Sort products for display and mark the acceptable ones."""
+    by_number = {candidate.product.product_id: candidate for candidate in scored}
+    disqualifiers = _SUBSTITUTE_REASONS
+    if not any(_is_qualified(candidate, disqualifiers) for candidate in products):
+        disqualifiers -= {MatchReason.ATTRIBUTE_UNSTATED}  # Carrots that may not be organic are better than none.
+    best = next(
+        (
+            by_number[candidate.number]
+            for candidate in products
+            if candidate.number in by_number and _is_qualified(candidate, disqualifiers)
+        ),
+        None,
+    )
+    close: list[MatchedProduct] = []
+    others: list[MatchedProduct] = []
+    for product in products:
+        candidate = by_number.get(product.number)
+        is_close = best is None or candidate is None or _is_equivalent(candidate, best)
+        (close if _is_qualified(product, disqualifiers) and is_close else others).append(product)
+    min_surplus = min((_get_surplus_ratio(required, product) for product in close), default=1.0)
+    acceptable, oversized = [], []
+    for product in close:
+        if _get_surplus_ratio(required, product) > _MAX_SURPLUS_RATIO * max(min_surplus, 1):
+            oversized.append(replace(product, reasons=(*product.reasons, MatchReason.PACK_TOO_LARGE)))
         else:
-            done.append(replace(thing, will_do=True))
-    if line.pack is not None and (exact := [one for one in done if packs.holds(one.best.listing, line.pack)]):
-        done = exact + [one for one in done if one not in exact]
-    return (done + large + others)[:MOST_THINGS]
+            acceptable.append(replace(product, is_acceptable=True))
+    if line.pack_size is not None and (
+        exact := [
+            candidate for candidate in acceptable if packs.has_pack_size(candidate.best_offer.listing, line.pack_size)
+        ]
+    ):
+        acceptable = exact + [candidate for candidate in acceptable if candidate not in exact]
+    return (acceptable + oversized + others)[:MAX_PRODUCTS]
 
 
-def _is_good(thing: Thing, against: frozenset[Reason]) -> bool:
-    return against.isdisjoint(thing.reasons)
+def _is_qualified(product: MatchedProduct, disqualifiers: frozenset[MatchReason]) -> bool:
+    return disqualifiers.isdisjoint(product.reasons)
 
 
-def _is_near(one: _Found, first: _Found) -> bool:
-    """Whether a product is as much what is meant as the first one: on its shelf, and hardly a worse fit."""
-    if first.fit.by_code:
-        return one.fit.by_code
-    if one.fit.is_it and first.fit.is_it and (one.fit.named or first.fit.named):
-        return True  # each seller has shelves of its own
-    same = one.listing.get("category") == first.listing.get("category")
-    return same and one.fit.score >= CLOSE * first.fit.score
+def _is_equivalent(candidate: _ScoredProduct, best: _ScoredProduct) -> bool:
+    """Return whether a product matches about as well as the best: same category and similar score."""
+    if best.match_score.by_code:
+        return candidate.match_score.by_code
+    if (
+        candidate.match_score.is_same_concept
+        and best.match_score.is_same_concept
+        and (candidate.match_score.synonyms or best.match_score.synonyms)
+    ):
+        return True  # Sellers use different categories.
+    same_category = candidate.listing.get("category") == best.listing.get("category")
+    return same_category and candidate.match_score.score >= MIN_RELATIVE_SCORE * best.match_score.score
 
 
-def _surplus(asked: Wanted, thing: Thing) -> float:
-    """Return how many times what is wanted the smallest purchase is."""
-    return min(one.packs * one.pack.holds / asked.amount for one in thing.offers)
+def _get_surplus_ratio(required: RequiredAmount, product: MatchedProduct) -> float:
+    """Return the smallest purchase as a multiple of the requested amount."""
+    return min(offer.quantity * offer.pack.size / required.amount for offer in product.offers)
 
 
-def _decided(things: Sequence[Thing], choice: Choice) -> tuple[list[Thing], bool]:
-    """Let the buyer's choice have the last word; return also whether what was chosen cannot be had."""
-    left = [
-        replace(thing, will_do=False, reasons=(*thing.reasons, Reason.NEVER)) if thing.number in choice.never else thing
-        for thing in things
+def _apply_preference(
+    products: Sequence[MatchedProduct], preference: LinePreference
+) -> tuple[list[MatchedProduct], bool]:
+    """Apply the buyer's preference, and also return whether the chosen products are unavailable."""
+    updated = [
+        replace(product, is_acceptable=False, reasons=(*product.reasons, MatchReason.EXCLUDED))
+        if product.number in preference.never
+        else product
+        for product in products
     ]
-    if not choice.only:
-        return left, False
-    chosen = [thing for thing in left if thing.number in choice.only and Reason.SOLD_OUT not in thing.reasons]
+    if not preference.only:
+        return updated, False
+    chosen = [
+        product
+        for product in updated
+        if product.number in preference.only and MatchReason.SOLD_OUT not in product.reasons
+    ]
     if not chosen:
-        return left, True
-    first = [replace(thing, will_do=True, reasons=(Reason.CHOSEN, *thing.reasons)) for thing in chosen]
-    return first + [replace(thing, will_do=False) for thing in left if thing not in chosen], False
+        return updated, True
+    preferred = [
+        replace(product, is_acceptable=True, reasons=(MatchReason.CHOSEN, *product.reasons)) for product in chosen
+    ]
+    return preferred + [replace(product, is_acceptable=False) for product in updated if product not in chosen], False

@@ -1,8 +1,7 @@
-"""How many packs of a listing bring home what a line wants, and what they cost.
+"""Calculation of how many packs of a listing cover a line, and what they cost.
 
-Whole numbers only. The thing to understand: a line sets what is counted (grams, millilitres, pieces, or simply packs),
-and each listing says how much of that one pack holds. "500 g" is wanted twice for a kilogram; what is sold by the
-litre is nothing to who wants a kilogram.
+The line determines the unit (grams, milliliters, pieces or packs), and each listing's pack size is converted to it
+using integer arithmetic. A listing sold by another measure cannot be converted.
 """
 
 from __future__ import annotations
@@ -13,15 +12,15 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
-from coopnode import units
-from coopnode.catalog import measures, words
-from coopnode.shopping.line import Line, Quantity
-from coopnode.units import BY_CODE, Amount, Measure
+from coopnode.catalog import unit_prices
+from coopnode.catalog.search import tokenizer
+from coopnode.common import units
+from coopnode.common.units import UNITS_BY_CODE, BaseAmount, BaseUnit
+from coopnode.shopping.parser.models import LineQuantity, ShoppingListLine
 
-_MILLIONTHS = 1_000
-"""Millionths in a thousandth."""
-_PIECE_MILLIONTHS = 1_000_000
-_TIMES = re.compile(r"(\d{1,3}) ?x ?(\d+(?:[.,]\d{1,3})?) ?(?:kg|gr?|[cm]?l|lit(?:re|er))\b")
+_MICRO_PER_MILLI = 1_000
+_MICRO_PER_PIECE = 1_000_000
+_MULTIPACK = re.compile(r"(\d{1,3}) ?x ?(\d+(?:[.,]\d{1,3})?) ?(?:kg|gr?|[cm]?l|lit(?:re|er))\b")
 _PIECES = re.compile(
     r"\b(?:box|pack|packet|bag|set|carton|lot|boite|paquet|packung|beutel|dose|net|filet"
     r"|sachet|netz|schachtel) (?:of|de|zu|mit|a|with) (\d{1,5})\b"
@@ -30,200 +29,222 @@ _PIECES = re.compile(
 """In a folded title: "box of 50", "100 pcs", "10er-Pack"."""
 _COUNTED = re.compile(r"\b(\d{1,5}) ?([a-z]{2,})\b")
 """In a folded title: "9 rolls", "500 sheets", "3 paar"."""
-_FILLED = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
-"""Of these a title says the number and the size: "6 x 0.5 l" are six bottles."""
+_CONTAINER_UNITS = frozenset({"XBO", "XCA", "XJR", "XPT", "XCU", "XTB", "XBR"})
+"""Units whose count and size appear in titles: "6 x 0.5 l" is six bottles."""
 _PAIR, _SHEET = "PR", "XST"
-_SHORT = 3
-"""Letters: no shorter word is looked for within another."""
-_MANY_SHEETS = 50
-"""Nobody buys so many one by one."""
+_MIN_SUFFIX_CHARS = 3
+"""Shorter words are not looked for inside compounds."""
+_BULK_SHEETS = 50
+"""This many sheets are never bought singly."""
 _SET = re.compile(r"\b(?:sets?|kit|satz|garnitur|jeu)\b")
-"""A set of six screwdrivers is one thing."""
+"""A set of six screwdrivers counts as one piece."""
 
 
-class Told(StrEnum):
-    """How it is known what a pack holds."""
+class PackSizeSource(StrEnum):
+    """How a pack's size was determined."""
 
-    SAID = "said"
-    """The listing says it, in a field or in its title."""
-    WEIGHED = "weighed"
-    """By its weight with packing: about so much."""
-    NOT = "not"
-    """Nothing says it, so one pack is taken to be what is wanted."""
+    STATED = "said"
+    """From a field or the title of the listing."""
+    GROSS_WEIGHT = "weighed"
+    """Approximated by the weight with packaging."""
+    UNKNOWN = "not"
+    """One pack is assumed to cover the line."""
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
-    """How much a line wants."""
+class RequiredAmount:
+    """The amount that a line asks for."""
 
     amount: int
-    """In thousandths of the measure; in pieces, or in packs where there is no measure. At least 1."""
-    measure: Measure | None = None
-    """None: packs, whatever they hold."""
+    """In thousandths of the measure, in pieces, or in packs if there is no measure. At least 1."""
+    measure: BaseUnit | None = None
+    """None means packs of any size."""
     unit: str = ""
-    """What is counted instead, if a pack may hold several: rolls, sheets, bottles, pairs; a code of `units`. Of pieces:
-    what their name ends with, such as bags for "tea bags"."""
+    """Unit code for things that come several to a pack, such as rolls, sheets, bottles or pairs.
+
+    For pieces, the package word that ends the name, such as bags in "tea bags".
+    """
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
-    """What one pack costs for who takes at least so many."""
+class PackPriceTier:
+    """The price per pack from a minimum quantity on."""
 
-    from_packs: int
+    min_quantity: int
     price_minor: int
 
 
 @dataclass(frozen=True, slots=True)
-class Pack:
-    """One pack of a listing, counted as a line counts."""
+class PackOption:
+    """One pack of a listing, expressed in a line's unit."""
 
-    holds: int
-    """As `Wanted.amount`."""
-    told: Told
-    steps: tuple[Step, ...] = ()
-    """The fewest packs first. Empty: the price is on request."""
-    least: int = 1
-    """The seller takes no order for fewer."""
-    loose: int = 0
-    """For what is weighed or cut to measure, how much one unit holds in which the seller counts; the pack is then all
-    that is wanted. 0: whole packs."""
+    size: int
+    """In the unit of `RequiredAmount.amount`."""
+    size_source: PackSizeSource
+    price_tiers: tuple[PackPriceTier, ...] = ()
+    """By ascending quantity. Empty if the price is on request."""
+    min_quantity: int = 1
+    """The seller's minimum order quantity."""
+    bulk_unit_size: int = 0
+    """For goods weighed or cut to order, the size of the seller's unit; the pack is then the whole required amount. 0
+    for fixed packs.
+    """
 
-    def needed(self, wanted: Wanted) -> int:
-        """Return how many packs hold what is wanted, and no fewer than the seller sells."""
-        return max(-(-wanted.amount // self.holds), self.least)
+    def get_quantity_needed(self, required: RequiredAmount) -> int:
+        """Return the number of packs that covers the amount, at least the minimum order quantity."""
+        return max(-(-required.amount // self.size), self.min_quantity)
 
-    def cost_minor(self, packs: int) -> int | None:
-        """Return what so many packs cost; None where the price is on request."""
-        price = next((step.price_minor for step in reversed(self.steps) if step.from_packs <= packs), None)
-        return None if price is None else price * packs
+    def get_cost_minor(self, quantity: int) -> int | None:
+        """Return the cost of a number of packs, or None if the price is on request."""
+        price = next((tier.price_minor for tier in reversed(self.price_tiers) if tier.min_quantity <= quantity), None)
+        return None if price is None else price * quantity
 
-    def there(self, quantity_milli: int) -> int:
-        """Return how many packs there are in a stock."""
-        if self.loose:
-            return int(quantity_milli * self.loose >= self.holds * 1_000)
+    def get_packs_in_stock(self, quantity_milli: int) -> int:
+        """Convert a stock quantity to a number of packs."""
+        if self.bulk_unit_size:
+            return int(quantity_milli * self.bulk_unit_size >= self.size * 1_000)
         return quantity_milli // 1_000
 
 
-def wanted(line: Line) -> Wanted:
-    """Return what a line counts, and how much of it."""
-    if line.wanted is None:
-        return Wanted(1)
-    known = _amount(line.wanted)
-    if known is None or line.wanted.unit == _PAIR:  # bottles, boxes: so many packs, if a pack does not hold several
-        return Wanted(max(-(-line.wanted.milli // 1_000), 1), unit=line.wanted.unit)
-    measure, millionths = known
-    if measure is Measure.PIECE:
-        return Wanted(max(-(-millionths // _PIECE_MILLIONTHS), 1), measure, _package_named(line.words))
-    return Wanted(max(millionths // _MILLIONTHS, 1), measure)
+def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
+    """Return the unit and amount that a line asks for."""
+    if line.quantity is None:
+        return RequiredAmount(1)
+    parsed = _to_amount(line.quantity)
+    if parsed is None or line.quantity.unit == _PAIR:  # Bottles or boxes: one pack each, unless a pack holds several.
+        return RequiredAmount(max(-(-line.quantity.milli // 1_000), 1), unit=line.quantity.unit)
+    measure, micro = parsed
+    if measure is BaseUnit.PIECE:
+        return RequiredAmount(max(-(-micro // _MICRO_PER_PIECE), 1), measure, _get_package_suffix_unit(line.words))
+    return RequiredAmount(max(micro // _MICRO_PER_MILLI, 1), measure)
 
 
-def pack(listing: Mapping[str, Any], asked: Wanted) -> Pack | None:
-    """Return one pack of a listing, as `Shelf.listing` shows it; None where it is sold by another measure."""
-    least, steps = listing.get("minimum", 1), _steps(listing)
-    if asked.measure is None:
-        return _counted(listing, asked, steps, least)
-    held = measures.amount(listing)
-    if asked.measure is Measure.PIECE:
-        return Pack(_pieces(listing, held, asked), Told.SAID, steps, least)
-    if held is not None and held[0] is asked.measure and "pack_milli" not in listing:
-        return _loose(held, asked, steps, least)
-    if held is None or held[0] is Measure.PIECE:
-        held = _in_title(listing["title"])
-    if held is not None:
-        return Pack(max(held[1] // _MILLIONTHS, 1), Told.SAID, steps, least) if held[0] is asked.measure else None
-    if asked.measure is Measure.KILOGRAM and listing.get("weight_g"):
-        return Pack(listing["weight_g"], Told.WEIGHED, steps, least)
-    return Pack(asked.amount, Told.NOT, steps, least)
+def build_pack_option(listing: Mapping[str, Any], required: RequiredAmount) -> PackOption | None:
+    """Return a listing's pack in the required unit, or None if it is sold by another measure."""
+    min_quantity, tiers = listing.get("minimum", 1), _get_price_tiers(listing)
+    if required.measure is None:
+        return _build_counted_pack(listing, required, tiers, min_quantity)
+    contents = unit_prices.get_listing_amount(listing)
+    if required.measure is BaseUnit.PIECE:
+        return PackOption(_count_pieces(listing, contents, required), PackSizeSource.STATED, tiers, min_quantity)
+    if contents is not None and contents[0] is required.measure and "pack_milli" not in listing:
+        return _build_bulk_pack(contents, required, tiers, min_quantity)
+    if contents is None or contents[0] is BaseUnit.PIECE:
+        contents = _parse_title_amount(listing["title"])
+    if contents is not None:
+        return (
+            PackOption(max(contents[1] // _MICRO_PER_MILLI, 1), PackSizeSource.STATED, tiers, min_quantity)
+            if contents[0] is required.measure
+            else None
+        )
+    if required.measure is BaseUnit.KILOGRAM and listing.get("weight_g"):
+        return PackOption(listing["weight_g"], PackSizeSource.GROSS_WEIGHT, tiers, min_quantity)
+    return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
 
 
-def holds(listing: Mapping[str, Any], size: Quantity) -> bool:
-    """Whether one pack holds just what a line asks of a pack."""
-    known, held = _amount(size), measures.amount(listing)
-    if held is None or held[0] is Measure.PIECE:
-        held = _in_title(listing["title"]) or held
-    return known is not None and known == held
+def has_pack_size(listing: Mapping[str, Any], size: LineQuantity) -> bool:
+    """Return whether a listing's pack has exactly the given size."""
+    expected, contents = _to_amount(size), unit_prices.get_listing_amount(listing)
+    if contents is None or contents[0] is BaseUnit.PIECE:
+        contents = _parse_title_amount(listing["title"]) or contents
+    return expected is not None and expected == contents
 
 
-def _amount(quantity: Quantity) -> Amount | None:
-    unit = BY_CODE.get(quantity.unit)
-    return None if unit is None else unit.amount(quantity.milli)
+def _to_amount(quantity: LineQuantity) -> BaseAmount | None:
+    unit = UNITS_BY_CODE.get(quantity.unit)
+    return None if unit is None else unit.to_base_amount(quantity.milli)
 
 
-def _steps(listing: Mapping[str, Any]) -> tuple[Step, ...]:
+def _get_price_tiers(listing: Mapping[str, Any]) -> tuple[PackPriceTier, ...]:
     if listing["price"] is None:
         return ()
-    return (Step(1, listing["price"]["minor"]), *(Step(*step) for step in listing.get("price_steps", ())))
+    return (
+        PackPriceTier(1, listing["price"]["minor"]),
+        *(PackPriceTier(*tier) for tier in listing.get("price_steps", ())),
+    )
 
 
-def _loose(held: Amount, asked: Wanted, steps: tuple[Step, ...], least: int) -> Pack:
-    """Return all that is wanted as one pack: what is weighed for the buyer need not be whole kilograms."""
-    one = max(held[1] // _MILLIONTHS, 1)
-    amount = max(asked.amount, least * one)
-    price = next((step.price_minor for step in reversed(steps) if step.from_packs * one <= amount), None)
-    priced = () if price is None else (Step(1, -(-price * amount // one)),)
-    return Pack(amount, Told.SAID, priced, loose=one)
+def _build_bulk_pack(
+    contents: BaseAmount, required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
+) -> PackOption:
+    """Return the whole required amount as one pack, since bulk goods need not be whole units."""
+    unit_size = max(contents[1] // _MICRO_PER_MILLI, 1)
+    amount = max(required.amount, min_quantity * unit_size)
+    price = next((tier.price_minor for tier in reversed(tiers) if tier.min_quantity * unit_size <= amount), None)
+    priced = () if price is None else (PackPriceTier(1, -(-price * amount // unit_size)),)
+    return PackOption(amount, PackSizeSource.STATED, priced, bulk_unit_size=unit_size)
 
 
-def _counted(listing: Mapping[str, Any], asked: Wanted, steps: tuple[Step, ...], least: int) -> Pack:
-    """Return a pack of rolls, sheets, bottles or pairs; one that says nothing of them holds one."""
-    if not asked.unit:
-        return Pack(1, Told.SAID, steps, least)
-    if listing.get("unit") == asked.unit and listing.get("pack_milli", 0) >= 1_000:
-        return Pack(listing["pack_milli"] // 1_000, Told.SAID, steps, least)
-    title = _plain(listing["title"])
+def _build_counted_pack(
+    listing: Mapping[str, Any], required: RequiredAmount, tiers: tuple[PackPriceTier, ...], min_quantity: int
+) -> PackOption:
+    """Return a pack of rolls, sheets, bottles or pairs. Without a stated count, it holds one."""
+    if not required.unit:
+        return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
+    if listing.get("unit") == required.unit and listing.get("pack_milli", 0) >= 1_000:
+        return PackOption(listing["pack_milli"] // 1_000, PackSizeSource.STATED, tiers, min_quantity)
+    title = _normalize_title(listing["title"])
     for number, word in _COUNTED.findall(title):
-        known = units.named(word)
-        if known is not None and known.unit.code == asked.unit and int(number):
-            return Pack(int(number) * known.times, Told.SAID, steps, least)
-    times = _TIMES.search(title) if asked.unit in _FILLED else None
-    if times and int(times[1]):
-        return Pack(int(times[1]), Told.SAID, steps, least)
-    pieces = _pieces(listing, measures.amount(listing), asked) if asked.unit in (_PAIR, _SHEET) else 1
+        named_unit = units.find_unit(word)
+        if named_unit is not None and named_unit.unit.code == required.unit and int(number):
+            return PackOption(int(number) * named_unit.multiplier, PackSizeSource.STATED, tiers, min_quantity)
+    multipack = _MULTIPACK.search(title) if required.unit in _CONTAINER_UNITS else None
+    if multipack and int(multipack[1]):
+        return PackOption(int(multipack[1]), PackSizeSource.STATED, tiers, min_quantity)
+    pieces = (
+        _count_pieces(listing, unit_prices.get_listing_amount(listing), required)
+        if required.unit in (_PAIR, _SHEET)
+        else 1
+    )
     if pieces > 1:
-        return Pack(max(pieces // 2, 1) if asked.unit == _PAIR else pieces, Told.SAID, steps, least)
-    if asked.unit == _SHEET and asked.amount >= _MANY_SHEETS:
-        return Pack(asked.amount, Told.NOT, steps, least)
-    return Pack(1, Told.SAID, steps, least)
+        return PackOption(
+            max(pieces // 2, 1) if required.unit == _PAIR else pieces, PackSizeSource.STATED, tiers, min_quantity
+        )
+    if required.unit == _SHEET and required.amount >= _BULK_SHEETS:
+        return PackOption(required.amount, PackSizeSource.UNKNOWN, tiers, min_quantity)
+    return PackOption(1, PackSizeSource.STATED, tiers, min_quantity)
 
 
-def _package_named(thing: str) -> str:
-    """Return the code of the package with which the name of a thing ends: "tea bags", "Teebeutel"; mostly none."""
-    last = _plain(thing).rpartition(" ")[2]
-    for start in (0, *range(_SHORT, len(last) - _SHORT + 1)):
-        known = units.named(last[start:])
-        if known is not None and known.unit.measure is None:
-            return known.unit.code
+def _get_package_suffix_unit(name: str) -> str:
+    """Return the code of the package word that ends a name ("tea bags", "Teebeutel"), or ""."""
+    last = _normalize_title(name).rpartition(" ")[2]
+    for start in (0, *range(_MIN_SUFFIX_CHARS, len(last) - _MIN_SUFFIX_CHARS + 1)):
+        named_unit = units.find_unit(last[start:])
+        if named_unit is not None and named_unit.unit.base_unit is None:
+            return named_unit.unit.code
     return ""
 
 
-def _pieces(listing: Mapping[str, Any], held: Amount | None, asked: Wanted) -> int:
-    """Return how many pieces a pack holds. What holds no pieces is one itself: a loaf, a bag of flour."""
-    if held is not None and held[0] is Measure.PIECE and held[1] != _PIECE_MILLIONTHS:
-        return max(held[1] // _PIECE_MILLIONTHS, 1)
-    title = _plain(listing["title"])
+def _count_pieces(listing: Mapping[str, Any], contents: BaseAmount | None, required: RequiredAmount) -> int:
+    """Return the number of pieces in a pack. A loaf or a bag of flour is one piece."""
+    if contents is not None and contents[0] is BaseUnit.PIECE and contents[1] != _MICRO_PER_PIECE:
+        return max(contents[1] // _MICRO_PER_PIECE, 1)
+    title = _normalize_title(listing["title"])
     if _SET.search(title):
         return 1
-    if found := _PIECES.search(title):
-        return max(int(found[1] or found[2]), 1)
-    if times := _TIMES.search(title):  # "yoghurt, 4 x 125 g"
-        return max(int(times[1]), 1)
+    if match := _PIECES.search(title):
+        return max(int(match[1] or match[2]), 1)
+    if multipack := _MULTIPACK.search(title):  # "yoghurt, 4 x 125 g"
+        return max(int(multipack[1]), 1)
     for number, word in _COUNTED.findall(title):  # "tea, 20 bags"
-        known = units.named(word)
-        if known is None or known.unit.measure is not None or not int(number):
+        named_unit = units.find_unit(word)
+        if named_unit is None or named_unit.unit.base_unit is not None or not int(number):
             continue
-        # Two notebooks of 80 sheets are two, and so are two teas of 20 bags.
-        if known.unit.code == asked.unit or (known.unit.is_package and int(number) <= asked.amount):
+        # Two notebooks of 80 sheets are two items, as are two boxes of 20 tea bags.
+        if named_unit.unit.code == required.unit or (named_unit.unit.is_package and int(number) <= required.amount):
             return int(number)
     return 1
 
 
-def _in_title(title: str) -> Amount | None:
-    """Return the weight or volume that a title names: "2,5 kg", "6 x 0.5 l"."""
-    plain = _plain(title)
-    one = measures.amount_in(plain)
-    times = _TIMES.search(plain)
-    return (one[0], one[1] * int(times[1])) if one is not None and times and int(times[1]) else one
+def _parse_title_amount(title: str) -> BaseAmount | None:
+    """Return the total weight or volume in a title: "2,5 kg", "6 x 0.5 l"."""
+    plain = _normalize_title(title)
+    amount = unit_prices.parse_title_amount(plain)
+    multipack = _MULTIPACK.search(plain)
+    return (
+        (amount[0], amount[1] * int(multipack[1])) if amount is not None and multipack and int(multipack[1]) else amount
+    )
 
 
-def _plain(title: str) -> str:
-    return words.fold_title(title).replace("-", " ")
+def _normalize_title(title: str) -> str:
+    return tokenizer.fold_title(title).replace("-", " ")

@@ -1,4 +1,5 @@
-"""A co-op in one process over virtual time: the same rules as the daemon's, thousands of nodes, one seed.
+"""A deterministic discrete-event simulator that runs thousands of nodes in one process.
 
-`run.simulate` runs a scenario and returns its figures. Nothing here opens a socket, asks a clock or touches a disk.
+It uses the daemon's protocol code with virtual time and one random seed, and no sockets, clocks or disks. The `runner`
+module runs a scenario and returns its metrics.
 """

@@ -1,7 +1,6 @@
-"""A chart of a run as SVG, in plain text: how words spread, and what was on the wires.
+"""Render a run's delivery latency and traffic as a self-contained SVG chart.
 
-No library, no script, no outside font; a test reads it as XML. Colours come from a palette that colour-blind people
-can tell apart (Okabe and Ito, 2008), and each line is named beside its end as well.
+The colors come from the colorblind-safe palette of Okabe and Ito (2008), and every line is also labeled.
 """
 
 from __future__ import annotations
@@ -11,18 +10,18 @@ from collections.abc import Sequence
 from html import escape
 from typing import Any
 
-from coopnode.simulator.record import GROUPS, KIND_NAMES
-from coopnode.simulator.town import Town
+from coopnode.simulator.cluster import SimulatedCluster
+from coopnode.simulator.recorder import KIND_NAMES, MESSAGE_GROUPS
 
 WIDTH, HEIGHT = 960, 620
 LEFT, RIGHT, TOP = 70, 140, 50
 PLOT_HEIGHT = 200
-COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9")
+COLORS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9")
 Points = list[tuple[float, float]]
 
 
-def draw(result: dict[str, Any], town: Town) -> str:
-    """Return the chart of a run."""
+def render_chart(result: dict[str, Any], cluster: SimulatedCluster) -> str:
+    """Return the SVG chart of a run."""
     title = f"{result['scenario']}: {result['nodes']:,} nodes, seed {result['seed']}"
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" role="img"'
@@ -31,71 +30,77 @@ def draw(result: dict[str, Any], town: Town) -> str:
         f'<rect width="{WIDTH}" height="{HEIGHT}" fill="#ffffff"/>',
         f'<text x="{LEFT}" y="28" font-size="16">{escape(title)}</text>',
     ]
-    parts += _plot("share of nodes that have a word, by seconds since it was told", 0, reached(town), y_most=1.0)
-    parts += _plot("kilobytes a second on all links, by seconds of the run", 1, traffic(town), y_most=None)
+    parts += _render_plot(
+        "share of nodes that have a word, by seconds since it was told", 0, get_coverage_series(cluster), y_max=1.0
+    )
+    parts += _render_plot(
+        "kilobytes a second on all links, by seconds of the run", 1, get_traffic_series(cluster), y_max=None
+    )
     parts.append("</svg>")
     return "\n".join(parts) + "\n"
 
 
-def reached(town: Town) -> dict[str, Points]:
-    """Return how the words spread: all together, and the slowest of them."""
-    words = [word for word in town.recorder.words.values() if word.delays_ms]
-    if not words:
+def get_coverage_series(cluster: SimulatedCluster) -> dict[str, Points]:
+    """Return the delivery CDF of all items together and of the slowest item."""
+    traces = [trace for trace in cluster.recorder.traces.values() if trace.delays_ms]
+    if not traces:
         return {}
-    slowest = max(words, key=lambda word: word.last_us - word.told_us)
-    living = max(1, len(town.living()))
-    every = sorted(delay for word in words for delay in word.delays_ms)
+    slowest = max(traces, key=lambda trace: trace.last_us - trace.published_us)
+    live_count = max(1, len(cluster.get_live_nodes()))
+    all_delays = sorted(delay for trace in traces for delay in trace.delays_ms)
     return {
-        "all words": _steps(every, len(words) * max(1, living - 1)),
-        "the slowest": _steps(sorted(slowest.delays_ms), max(1, living - 1)),
+        "all words": _build_cdf(all_delays, len(traces) * max(1, live_count - 1)),
+        "the slowest": _build_cdf(sorted(slowest.delays_ms), max(1, live_count - 1)),
     }
 
 
-def traffic(town: Town) -> dict[str, Points]:
-    """Return kilobytes a second by what they were for."""
-    group_of = {kind: name for name, kinds in GROUPS.items() for kind in kinds}
-    found: dict[str, Counter[int]] = {name: Counter() for name in ("put", *GROUPS)}
-    for (second, number), size in town.recorder.traffic_by_second.items():
-        found[group_of.get(KIND_NAMES.get(number, ""), "put")][second] += size
-    last = max((second for second, _ in town.recorder.traffic_by_second), default=0)
+def get_traffic_series(cluster: SimulatedCluster) -> dict[str, Points]:
+    """Return kilobytes per second for each message group."""
+    group_of = {kind: name for name, kinds in MESSAGE_GROUPS.items() for kind in kinds}
+    bytes_by_group: dict[str, Counter[int]] = {name: Counter() for name in ("put", *MESSAGE_GROUPS)}
+    for (second, number), size in cluster.recorder.traffic_by_second.items():
+        bytes_by_group[group_of.get(KIND_NAMES.get(number, ""), "put")][second] += size
+    last = max((second for second, _ in cluster.recorder.traffic_by_second), default=0)
     step = max(1, last // 400)
     return {
         name: [
-            (float(at), sum(sizes[second] for second in range(at, at + step)) / step / 1_000)
-            for at in range(0, last + 1, step)
+            (float(start), sum(sizes[second] for second in range(start, start + step)) / step / 1_000)
+            for start in range(0, last + 1, step)
         ]
-        for name, sizes in found.items()
+        for name, sizes in bytes_by_group.items()
         if sizes
     }
 
 
-def _steps(values: Sequence[int], whole: int) -> Points:
-    """Return the share of *whole* that lies at or below each of at most 200 of the sorted *values* (ms)."""
+def _build_cdf(values: Sequence[int], total: int) -> Points:
+    """Return about 200 points of the CDF of the sorted *values* (in ms), as a share of *total*."""
     step = max(1, len(values) // 200)
-    at = [*range(step - 1, len(values), step), len(values) - 1]
-    return [(0.0, 0.0), *((values[one] / 1_000, min(1.0, (one + 1) / whole)) for one in at)]
+    indexes = [*range(step - 1, len(values), step), len(values) - 1]
+    return [(0.0, 0.0), *((values[index] / 1_000, min(1.0, (index + 1) / total)) for index in indexes)]
 
 
-def _plot(name: str, row: int, lines: dict[str, Points], y_most: float | None) -> list[str]:
+def _render_plot(name: str, row: int, lines: dict[str, Points], y_max: float | None) -> list[str]:
     top = TOP + 20 + row * (PLOT_HEIGHT + 70)
     bottom = top + PLOT_HEIGHT
-    across = WIDTH - LEFT - RIGHT
-    x_most = max((x for points in lines.values() for x, _ in points), default=0.0) or 1.0
-    y_top = y_most or max((y for points in lines.values() for _, y in points), default=0.0) or 1.0
+    plot_width = WIDTH - LEFT - RIGHT
+    x_max = max((x for points in lines.values() for x, _ in points), default=0.0) or 1.0
+    y_top = y_max or max((y for points in lines.values() for _, y in points), default=0.0) or 1.0
     parts = [
         f'<text x="{LEFT}" y="{top - 8}">{escape(name)}</text>',
-        f'<path d="M{LEFT} {top}V{bottom}H{LEFT + across}" fill="none" stroke="#333333"/>',
+        f'<path d="M{LEFT} {top}V{bottom}H{LEFT + plot_width}" fill="none" stroke="#333333"/>',
     ]
-    for part in range(5):
-        x, y = LEFT + across * part / 4, bottom - PLOT_HEIGHT * part / 4
-        parts.append(f'<text x="{x:.0f}" y="{bottom + 16}" text-anchor="middle">{x_most * part / 4:.4g}</text>')
-        parts.append(f'<text x="{LEFT - 6}" y="{y + 4:.0f}" text-anchor="end">{y_top * part / 4:.3g}</text>')
-        parts.append(f'<path d="M{LEFT} {y:.1f}H{LEFT + across}" stroke="#dddddd"/>')
+    for tick in range(5):
+        x, y = LEFT + plot_width * tick / 4, bottom - PLOT_HEIGHT * tick / 4
+        parts.append(f'<text x="{x:.0f}" y="{bottom + 16}" text-anchor="middle">{x_max * tick / 4:.4g}</text>')
+        parts.append(f'<text x="{LEFT - 6}" y="{y + 4:.0f}" text-anchor="end">{y_top * tick / 4:.3g}</text>')
+        parts.append(f'<path d="M{LEFT} {y:.1f}H{LEFT + plot_width}" stroke="#dddddd"/>')
     for number, (label, points) in enumerate(lines.items()):
-        colour = COLOURS[number % len(COLOURS)]
-        drawn = " ".join(f"{LEFT + across * x / x_most:.1f},{bottom - PLOT_HEIGHT * y / y_top:.1f}" for x, y in points)
-        parts.append(f'<polyline points="{drawn}" fill="none" stroke="{colour}" stroke-width="2"/>')
+        color = COLORS[number % len(COLORS)]
+        coordinates = " ".join(
+            f"{LEFT + plot_width * x / x_max:.1f},{bottom - PLOT_HEIGHT * y / y_top:.1f}" for x, y in points
+        )
+        parts.append(f'<polyline points="{coordinates}" fill="none" stroke="{color}" stroke-width="2"/>')
         parts.append(
-            f'<text x="{LEFT + across + 8}" y="{top + 14 + 18 * number}" fill="{colour}">{escape(label)}</text>'
+            f'<text x="{LEFT + plot_width + 8}" y="{top + 14 + 18 * number}" fill="{color}">{escape(label)}</text>'
         )
     return parts

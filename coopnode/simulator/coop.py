@@ -1,9 +1,8 @@
-"""The co-op that is simulated: members with real keys, their real signed heads, one membership that all share.
+"""The simulated co-op: members with real keys and signed heads, sharing one membership.
 
-The thing to understand: every signature is made by Ed25519 and everything received is checked by the rules' own
-functions, but each is checked once for all nodes: they share what was read and found right (`Memory`), because in
-one process it is the same bytes. What was never signed by anybody still goes the whole way and fails.
-A charter has at most MAX_FOUNDERS founders; here the roster is made directly, so that it may be of any size.
+Signatures are real Ed25519 and are checked by the protocol code, but each result is cached for all nodes
+(`VerificationCache`). Forged data still goes through full verification and fails. The roster is built directly, so it
+is not limited to MAX_FOUNDERS members.
 """
 
 from __future__ import annotations
@@ -11,150 +10,153 @@ from __future__ import annotations
 import hashlib
 from dataclasses import dataclass
 
-from coopnode import ingest
-from coopnode.membership import Membership
-from protocol import head as heads
-from protocol import identity as identities
-from protocol import keys, messages, roster, session, signing
-from protocol.errors import Refused
-from protocol.head import Head, Stream, Version
-from protocol.identity import Identity, IdentityStatement
-from protocol.items import ItemKind
-from protocol.messages import Message
-from protocol.minutes import Genesis
-from protocol.signing import NO_COOP, Signed
+from coopnode.core.ingest import pipeline as ingest_pipeline
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.head import SignedHead, StreamId, StreamVersion
+from coopnode.protocol.crypto import identity, keys, signing
+from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.crypto.signing import NO_COOP, SignedObject
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import state
+from coopnode.protocol.governance.blocks import CoopGenesis
+from coopnode.protocol.p2p import messages, session
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.messages import WireMessage
 
-BEGINNING_MS = 1_800_000_000_000
-"""What the clocks of people show when a run begins."""
-MAX_READ = 20_000
+START_TIME_MS = 1_800_000_000_000
+"""Wall-clock time at the start of a run."""
+MAX_CACHE_ENTRIES = 20_000
 
 
 @dataclass(frozen=True, slots=True)
-class Member:
-    """A business with its key. *number* is its place in the simulation."""
+class SimulatedMember:
+    """A member and its key. *number* is its index in the simulation."""
 
     number: int
     seed: bytes
-    identity: Identity
+    identity: MemberIdentity
     instance: bytes
 
     @property
     def member_id(self) -> bytes:
-        """The member id."""
+        """The member ID."""
         return self.identity.member_id
 
 
-class Memory:
-    """What was read and verified before, shared by all nodes. Bytes that are equal are judged once."""
+class VerificationCache:
+    """Decoding and verification results shared by all nodes, so that equal bytes are checked once."""
 
     def __init__(self) -> None:
-        self._messages: dict[bytes, Message] = {}
+        self._messages: dict[bytes, WireMessage] = {}
         self._identities: dict[bytes, IdentityStatement] = {}
-        self._heads: dict[bytes, Head] = {}
-        self._verdicts: dict[tuple[bytes, bytes, bytes, bool], Refused | None] = {}
-        self._publics: dict[bytes, bytes] = {}
+        self._heads: dict[bytes, SignedHead] = {}
+        self._head_results: dict[tuple[bytes, bytes, bytes, bool], ProtocolError | None] = {}
+        self._public_keys: dict[bytes, bytes] = {}
         self._signed: dict[bytes, tuple[bytes, bytes, bytes]] = {}
-        self.verified = 0
-        """How many signatures were checked by Ed25519."""
+        self.verified_count = 0
+        """Number of Ed25519 verifications performed."""
 
-    def tools_of_sessions(self) -> session.Tools:
-        """Return what sessions read and sign with."""
-        return session.Tools(self.read, self.read_identity, self.sign, self.verify)
+    def get_session_functions(self) -> session.SessionBackend:
+        """Return the cached decode, sign and verify functions for sessions."""
+        return session.SessionBackend(self.decode_message, self.decode_identity, self.sign, self.verify)
 
-    def tools_of_ingest(self) -> ingest.Tools:
-        """Return what the door reads and verifies heads with."""
-        return ingest.Tools(self.read_head, self.verify_head)
+    def get_head_functions(self) -> ingest_pipeline.HeadFunctions:
+        """Return the cached head functions for the ingest pipeline."""
+        return ingest_pipeline.HeadFunctions(self.decode_head, self.verify_head)
 
-    def read(self, data: bytes) -> Message:
-        """Decode a message. Only those that travel to many are remembered."""
-        found = self._messages.get(data)
-        if found is None:
-            found = messages.read(data)
-            if isinstance(found, messages.Put):
-                if len(self._messages) >= MAX_READ:
+    def decode_message(self, data: bytes) -> WireMessage:
+        """Decode a wire message. Only pushes, which reach many nodes, are cached."""
+        message = self._messages.get(data)
+        if message is None:
+            message = messages.decode_wire_message(data)
+            if isinstance(message, messages.PushMessage):
+                if len(self._messages) >= MAX_CACHE_ENTRIES:
                     self._messages.clear()
-                self._messages[data] = found
-        return found
+                self._messages[data] = message
+        return message
 
-    def read_identity(self, data: bytes) -> IdentityStatement:
+    def decode_identity(self, data: bytes) -> IdentityStatement:
         """Decode an identity statement and verify its signature."""
-        found = self._identities.get(data)
-        if found is None:
-            found = self._identities[data] = identities.read(data)
-        return found
+        statement = self._identities.get(data)
+        if statement is None:
+            statement = self._identities[data] = identity.decode_identity_statement(data)
+        return statement
 
-    def read_head(self, data: bytes) -> Head:
-        """Decode a head."""
-        found = self._heads.get(data)
-        if found is None:
-            found = heads.read(data)
-            if len(self._heads) >= MAX_READ:
+    def decode_head(self, data: bytes) -> SignedHead:
+        """Decode a head, using the cache."""
+        head = self._heads.get(data)
+        if head is None:
+            head = catalog_head.decode_head(data)
+            if len(self._heads) >= MAX_CACHE_ENTRIES:
                 self._heads.clear()
-            self._heads[data] = found
-        return found
+            self._heads[data] = head
+        return head
 
-    def verify_head(self, head: Head, coop_id: bytes, identity: Identity) -> None:
-        """Check who signed a head. Signature, body, and how far the identity log goes decide."""
-        key = (head.signed.signature, head.signed.body, identity.current.statement_id, identity.frozen)
-        if key not in self._verdicts:
-            if len(self._verdicts) >= MAX_READ:
-                self._verdicts.clear()
-            self.verified += 1
+    def verify_head(self, head: SignedHead, coop_id: bytes, identity: MemberIdentity) -> None:
+        """Verify a head, caching the result by signature, body and identity state."""
+        key = (head.signed.signature, head.signed.body, identity.current.statement_id, identity.is_frozen)
+        if key not in self._head_results:
+            if len(self._head_results) >= MAX_CACHE_ENTRIES:
+                self._head_results.clear()
+            self.verified_count += 1
             try:
-                heads.verify(head, coop_id, identity)
-                self._verdicts[key] = None
-            except Refused as refused:
-                self._verdicts[key] = refused
-        refused_before = self._verdicts[key]
-        if refused_before is not None:
-            raise Refused(refused_before.reason, refused_before.detail)
+                catalog_head.verify_head(head, coop_id, identity)
+                self._head_results[key] = None
+            except ProtocolError as error:
+                self._head_results[key] = error
+        cached_error = self._head_results[key]
+        if cached_error is not None:
+            raise ProtocolError(cached_error.reason, cached_error.detail)
 
-    def sign(self, what: str, coop_id: bytes, body: bytes, seed: bytes) -> Signed:
-        """Sign, and remember until it is verified that this signature belongs to these bytes."""
-        signed = signing.sign(what, coop_id, body, seed)
-        public = self._publics.get(seed)
+    def sign(self, what: str, coop_id: bytes, body: bytes, seed: bytes) -> SignedObject:
+        """Sign, and remember the signature so that `verify` can skip the Ed25519 check once."""
+        signed = signing.sign_object(what, coop_id, body, seed)
+        public = self._public_keys.get(seed)
         if public is None:
-            public = self._publics[seed] = keys.public_key(seed)
+            public = self._public_keys[seed] = keys.derive_public_key(seed)
         self._signed[signed.signature] = (public, coop_id + what.encode(), body)
         return signed
 
-    def verify(self, signed: Signed, what: str, coop_id: bytes, public_key: bytes) -> None:
-        """Check a signature: what was signed here, by this key, over these bytes, is right."""
+    def verify(self, signed: SignedObject, what: str, coop_id: bytes, public_key: bytes) -> None:
+        """Verify a signature, skipping Ed25519 if `sign` produced it for the same key and bytes."""
         if self._signed.pop(signed.signature, None) != (public_key, coop_id + what.encode(), signed.body):
-            self.verified += 1
-            signing.verify(signed, what, coop_id, public_key)
+            self.verified_count += 1
+            signing.verify_object(signed, what, coop_id, public_key)
 
 
-class Coop:
-    """All members, what everybody knows of them, and the pen with which they sign."""
+class SimulatedCoop:
+    """The members, their shared membership, and helpers to sign as them."""
 
     def __init__(self, size: int, seed: int) -> None:
         self.seed = seed
-        self.memory = Memory()
-        self.members = [self._member(number) for number in range(size)]
-        self.number_of = {one.member_id: one.number for one in self.members}
-        self.membership = self._membership()
+        self.cache = VerificationCache()
+        self.members = [self._create_member(number) for number in range(size)]
+        self.number_by_id = {member.member_id: member.number for member in self.members}
+        self.membership = self._create_membership()
         self.coop_id = self.membership.coop_id
         self.identity_items = [
             (
                 ItemKind.IDENTITY,
-                one.identity.current.statement_id,
-                one.identity.current.signed.to_bytes(),
-                one.member_id,
+                member.identity.current.statement_id,
+                member.identity.current.signed.to_bytes(),
+                member.member_id,
             )
-            for one in self.members
+            for member in self.members
         ]
 
-    def secret(self, *words: object) -> bytes:
-        """Return 32 bytes that follow from the seed and *words*."""
-        text = ":".join(str(word) for word in words)
+    def derive_bytes(self, *labels: object) -> bytes:
+        """Derive 32 deterministic bytes from the seed and *labels*."""
+        text = ":".join(str(label) for label in labels)
         return hashlib.sha256(f"coopnode simulation {self.seed} {text}".encode()).digest()
 
-    def head(self, member: Member, rev: int, content: bytes, *, seed: bytes | None = None, epoch: int = 1) -> bytes:
-        """Return a signed head of *member*'s public catalogue; *seed* is another key than its own, for forgers."""
-        body = heads.body(
-            stream=Stream(member.member_id, 0),
-            version=Version(epoch, rev),
+    def sign_head(
+        self, member: SimulatedMember, rev: int, content: bytes, *, seed: bytes | None = None, epoch: int = 1
+    ) -> bytes:
+        """Return a signed head of *member*'s public catalog. Pass another key's *seed* to forge it."""
+        body = catalog_head.encode_head_body(
+            stream=StreamId(member.member_id, 0),
+            version=StreamVersion(epoch, rev),
             instance=member.instance,
             prev=hashlib.sha256(content + b"before").digest(),
             state_root=hashlib.sha256(content).digest(),
@@ -165,23 +167,29 @@ class Coop:
             ops_count=3,
             ops_bytes=900,
         )
-        return signing.sign(heads.WHAT, self.coop_id, body, member.seed if seed is None else seed).to_bytes()
+        return signing.sign_object(
+            catalog_head.HEAD_DOMAIN, self.coop_id, body, member.seed if seed is None else seed
+        ).to_bytes()
 
-    def stranger(self, word: bytes) -> Identity:
-        """Return the identity of somebody who is no member."""
-        return self._identity(self.secret("stranger", word.hex()))
+    def create_outsider_identity(self, label: bytes) -> MemberIdentity:
+        """Return the identity of a non-member."""
+        return self._create_identity(self.derive_bytes("stranger", label.hex()))
 
-    def _member(self, number: int) -> Member:
-        seed = self.secret("member", number)
-        return Member(number, seed, self._identity(seed), self.secret("instance", number)[:8])
+    def _create_member(self, number: int) -> SimulatedMember:
+        seed = self.derive_bytes("member", number)
+        return SimulatedMember(number, seed, self._create_identity(seed), self.derive_bytes("instance", number)[:8])
 
-    def _identity(self, seed: bytes) -> Identity:
-        key = keys.public_key(seed)
-        body = identities.body(seq=0, prev=None, rotation=[key], key=key, epoch=1, next_hash=None, by=key)
-        data = signing.sign(identities.WHAT, NO_COOP, body, seed).to_bytes()
-        return identities.fold([self.memory.read_identity(data)])
+    def _create_identity(self, seed: bytes) -> MemberIdentity:
+        key = keys.derive_public_key(seed)
+        body = identity.encode_identity_body(
+            seq=0, prev=None, rotation=[key], key=key, epoch=1, next_hash=None, signer_key=key
+        )
+        data = signing.sign_object(identity.IDENTITY_DOMAIN, NO_COOP, body, seed).to_bytes()
+        return identity.resolve_identity([self.cache.decode_identity(data)])
 
-    def _membership(self) -> Membership:
-        founders = tuple(one.identity for one in self.members)
-        genesis = Genesis(self.secret("co-op"), "Simulated", founders, BEGINNING_MS, {}, {}, b"")
-        return Membership(genesis, roster.from_genesis(genesis), {one.member_id: one for one in founders})
+    def _create_membership(self) -> CoopMembership:
+        founders = tuple(member.identity for member in self.members)
+        genesis = CoopGenesis(self.derive_bytes("co-op"), "Simulated", founders, START_TIME_MS, {}, {}, b"")
+        return CoopMembership(
+            genesis, state.create_genesis_state(genesis), {member.member_id: member for member in founders}
+        )

@@ -1,8 +1,7 @@
-"""The wires between simulated nodes: delay, loss, repeats, bandwidth, cuts, refused calls, vanished peers.
+"""The simulated network: latency, loss, duplication, bandwidth, partitions and crashed peers.
 
-A connection is like TCP: what arrives, arrives whole and in order. A lost packet is sent again, which delays it and
-all behind it; a connection that loses too much in a row breaks. The thing to understand: between *different*
-connections nothing is in order, so what was said earlier may well arrive later by another way.
+Connections behave like TCP. Messages arrive complete and in order; a lost packet is retransmitted and delays everything
+behind it; too many consecutive losses break the connection. There is no ordering between different connections.
 """
 
 from __future__ import annotations
@@ -14,85 +13,87 @@ from random import Random
 from struct import pack
 from typing import Protocol
 
-from coopnode.simulator.scheduler import MS, SECOND, Scheduler
-from protocol.messages import KINDS, Graft, Have, Prune, Put
+from coopnode.protocol.p2p.messages import MESSAGE_TYPES, GraftMessage, HaveMessage, PruneMessage, PushMessage
+from coopnode.simulator.scheduler import MS, SECOND, EventScheduler
 
 PACKET_BYTES = 1_400
 PACKET_OVERHEAD = 66
-"""Ethernet, IPv4 and TCP with time stamps, a packet."""
+"""Ethernet, IPv4 and TCP headers (with timestamps) per packet."""
 FRAME_OVERHEAD = 6
-"""The head of a masked websocket frame of less than 126 bytes."""
-SOCKET_BUFFER = 256 * 1024
-"""So much a sender may have under way on one connection before it waits."""
-FIRST_RETRY_US = 200 * MS
+"""Header of a masked WebSocket frame with a payload under 126 bytes."""
+SOCKET_BUFFER_BYTES = 256 * 1024
+"""Bytes in flight on one connection before the sender must wait."""
+INITIAL_RETRANSMIT_US = 200 * MS
 MAX_RETRIES = 7
-"""After so many losses in a row a connection is given up: some 25 s with doubled waits."""
+"""Consecutive losses that break a connection: about 25 s with exponential backoff."""
 DIAL_TIMEOUT_US = 5 * SECOND
-REPEATED = frozenset(number for number, kind in KINDS.items() if kind in (Put, Have, Graft, Prune))
-"""What may be said again at any time; questions, answers and handshakes may not."""
-REPEATED_WITHIN_US = 5 * SECOND
-FACTORS = ((0.25, 0.7, 1.0, 1.5), (0.7, 0.25, 1.2, 1.3), (1.0, 1.2, 0.3, 1.8), (1.5, 1.3, 1.8, 0.35))
-"""One-way delay between four regions, as a share of `latency_ms`."""
+DUPLICABLE_KINDS = frozenset(
+    number for number, kind in MESSAGE_TYPES.items() if kind in (PushMessage, HaveMessage, GraftMessage, PruneMessage)
+)
+"""Message kinds that are safe to duplicate, unlike requests, responses and handshakes."""
+MAX_DUPLICATE_DELAY_US = 5 * SECOND
+REGION_LATENCY_FACTORS = ((0.25, 0.7, 1.0, 1.5), (0.7, 0.25, 1.2, 1.3), (1.0, 1.2, 0.3, 1.8), (1.5, 1.3, 1.8, 0.35))
+"""One-way latency between four regions, as a multiple of `latency_ms`."""
 
 
-class Host(Protocol):
-    """What the network needs of a node."""
+class NetworkHost(Protocol):
+    """The interface between the network and a node."""
 
     number: int
-    up: bool
-    refuses: bool
-    life: int
-    honest: bool
+    is_up: bool
+    refuses_connections: bool
+    incarnation: int
+    is_honest: bool
 
-    def connected(self, end: End) -> None:
-        """A connection stands."""
+    def on_connected(self, endpoint: ConnectionEndpoint) -> None:
+        """Handle a newly established connection."""
 
-    def receive(self, end: End, batch: list[bytes]) -> None:
-        """Messages have arrived."""
+    def receive(self, endpoint: ConnectionEndpoint, batch: list[bytes]) -> None:
+        """Handle incoming messages."""
 
-    def disconnected(self, end: End) -> None:
-        """The peer has hung up, or the connection broke."""
+    def on_disconnected(self, endpoint: ConnectionEndpoint) -> None:
+        """Handle a connection that the peer closed or that broke."""
 
-    def room(self, end: End) -> None:
-        """More can be sent."""
+    def on_writable(self, endpoint: ConnectionEndpoint) -> None:
+        """Handle free space in the send buffer."""
 
 
-class End:
+class ConnectionEndpoint:
     """One side of a connection."""
 
     __slots__ = (
         "arrives_us",
+        "blocked_batches",
         "closed",
+        "connection",
         "delay_us",
-        "dialed",
-        "held",
         "host",
-        "life",
-        "link",
-        "other",
-        "unread",
-        "wants_room",
+        "in_flight_bytes",
+        "incarnation",
+        "is_outbound",
+        "remote",
+        "wants_writable",
     )
 
-    def __init__(self, host: Host, *, dialed: bool, delay_us: int) -> None:
+    def __init__(self, host: NetworkHost, *, dialed: bool, delay_us: int) -> None:
         self.host = host
-        self.dialed = dialed
-        self.life = host.life
+        self.is_outbound = dialed
+        self.incarnation = host.incarnation
         self.delay_us = delay_us
-        self.other: End = self
-        self.link: object = None
+        self.remote: ConnectionEndpoint = self
+        self.connection: object = None
         self.arrives_us = 0
-        """When the last message on its way to the other side arrives."""
-        self.unread = 0
-        self.wants_room = False
+        """Arrival time of the last message in flight to the other side."""
+        self.in_flight_bytes = 0
+        self.wants_writable = False
         self.closed = False
-        self.held: list[list[bytes] | None] | None = None
-        """What waits behind a cut; None in it is the goodbye of the connection."""
+        self.blocked_batches: list[list[bytes] | None] | None = None
+        """Batches held back by a partition. None stands for closing the connection."""
 
 
 @dataclass(slots=True)
-class Traffic:
-    """What went over all wires."""
+class NetworkTraffic:
+    """Traffic totals of the whole network."""
 
     messages: int = 0
     bytes: int = 0
@@ -104,12 +105,12 @@ class Traffic:
     failed_dials: int = 0
 
 
-class Network:
-    """All connections. *on_delivery(to, from, message)* is told of everything that arrives."""
+class SimulatedNetwork:
+    """All connections between simulated nodes. `on_send` is called for every message sent."""
 
     def __init__(
         self,
-        scheduler: Scheduler,
+        scheduler: EventScheduler,
         random: Random,
         *,
         nodes: int,
@@ -118,147 +119,158 @@ class Network:
         bandwidth_bps: int,
     ) -> None:
         self.scheduler = scheduler
-        self.hosts: list[Host] = []
-        self.traffic = Traffic()
-        self.sent: list[int] = [0] * nodes
-        """Bytes that each node has put on the wire, with all overhead."""
-        self.region = [random.randrange(len(FACTORS)) for _ in range(nodes)]
-        self.side: list[int] | None = None
-        """Which side of a cut each node is on; None while there is none."""
+        self.hosts: list[NetworkHost] = []
+        self.traffic = NetworkTraffic()
+        self.sent_bytes: list[int] = [0] * nodes
+        """Bytes sent by each node, including overhead."""
+        self.region = [random.randrange(len(REGION_LATENCY_FACTORS)) for _ in range(nodes)]
+        self.partition_sides: list[int] | None = None
+        """Each node's side of the partition, or None if there is no partition."""
         self.one_way = False
-        """Whether what the first side says is lost alone, and the other side is still heard."""
+        """Whether the partition blocks only traffic from side 0."""
         self.loss = loss
-        """Share of packets that are lost and sent again."""
-        self.replay = 0.0
-        """Share of arrivals whose news come once more, at any moment of the next five seconds."""
-        self.repeats = 0
-        """Messages that came once more."""
-        self.calls_to_hidden = 0
-        self.crossed = 0
-        """Bytes of messages between nodes of different sides since the last cut began."""
+        """Share of packets that are lost and retransmitted."""
+        self.duplicate_rate = 0.0
+        """Share of deliveries whose gossip messages are duplicated within five seconds."""
+        self.duplicate_count = 0
+        """Number of duplicated messages."""
+        self.dials_to_unreachable = 0
+        self.cross_partition_bytes = 0
+        """Message bytes sent between the sides since the last partition began."""
         self.reachable = [True] * nodes
-        """False for nodes that nobody can call."""
+        """False for nodes that accept no inbound connections."""
         self._random = random
         self._latency_us = latency_ms * 1_000
         self._bandwidth_bps = bandwidth_bps
         self._free_us = [0] * nodes
-        self._ends: list[list[End]] = [[] for _ in range(nodes)]
-        self._held: list[End] = []
-        self._sides: list[int] | None = None
+        self._endpoints: list[list[ConnectionEndpoint]] = [[] for _ in range(nodes)]
+        self._blocked_endpoints: list[ConnectionEndpoint] = []
+        self._last_partition_sides: list[int] | None = None
         self._trace = hashlib.sha256()
         self.on_send: Callable[[int, bytes], None] = lambda _number, _data: None
 
     @property
     def trace(self) -> str:
-        """Hash over everything that has arrived so far: when, from whom, to whom, what."""
+        """Hash of all deliveries so far: time, sender, receiver and content."""
         return self._trace.hexdigest()
 
-    # ── calling ───────────────────────────────────────────────────────────────────────────────────
+    # Dialing
 
-    def dial(self, caller: Host, number: int, failed: Callable[[int], None]) -> None:
-        """Call node *number*: both hosts are told when the connection stands, or the caller that it has failed.
+    def dial(self, dialer: NetworkHost, number: int, on_failed: Callable[[int], None]) -> None:
+        """Dial node *number*. Both hosts are notified on success; *on_failed* is called on failure.
 
-        The TCP and the websocket handshake take two round trips before the first message can be sent.
+        The TCP and WebSocket handshakes take two round trips.
         """
         self.traffic.dials += 1
-        delay_us = self._delay_us(caller.number, number)
-        self.scheduler.after(3 * delay_us, self._arrive_call, (caller, caller.life, number, delay_us, failed))
+        delay_us = self._draw_latency_us(dialer.number, number)
+        self.scheduler.call_later(
+            3 * delay_us, self._on_dial_arrived, (dialer, dialer.incarnation, number, delay_us, on_failed)
+        )
 
-    def _arrive_call(self, call: tuple[Host, int, int, int, Callable[[int], None]]) -> None:
-        caller, life, number, delay_us, failed = call
+    def _on_dial_arrived(self, attempt: tuple[NetworkHost, int, int, int, Callable[[int], None]]) -> None:
+        dialer, incarnation, number, delay_us, on_failed = attempt
         host = self.hosts[number]
-        if not host.up or not self.reachable[number] or self._is_cut(caller.number, number):
+        if not host.is_up or not self.reachable[number] or self._is_partitioned(dialer.number, number):
             self.traffic.failed_dials += 1
-            self.calls_to_hidden += not self.reachable[number]
-            # A machine that runs without its node refuses at once; else nobody says no, and the call times out.
-            says_no = (
-                not host.up and host.refuses and self.reachable[number] and not self._is_cut(caller.number, number)
+            self.dials_to_unreachable += not self.reachable[number]
+            # A machine whose node is down refuses immediately; otherwise the dial times out.
+            is_refused = (
+                not host.is_up
+                and host.refuses_connections
+                and self.reachable[number]
+                and not self._is_partitioned(dialer.number, number)
             )
-            self.scheduler.after(
-                delay_us if says_no else DIAL_TIMEOUT_US, self._fail_call, (caller, life, number, failed)
+            self.scheduler.call_later(
+                delay_us if is_refused else DIAL_TIMEOUT_US, self._fail_dial, (dialer, incarnation, number, on_failed)
             )
-        elif caller.up and caller.life == life:
-            near, far = End(caller, dialed=True, delay_us=delay_us), End(host, dialed=False, delay_us=delay_us)
-            near.other, far.other = far, near
-            self._ends[caller.number].append(near)
-            self._ends[number].append(far)
-            host.connected(far)
-            self.scheduler.after(delay_us, self._stand, near)
+        elif dialer.is_up and dialer.incarnation == incarnation:
+            local, remote = (
+                ConnectionEndpoint(dialer, dialed=True, delay_us=delay_us),
+                ConnectionEndpoint(host, dialed=False, delay_us=delay_us),
+            )
+            local.remote, remote.remote = remote, local
+            self._endpoints[dialer.number].append(local)
+            self._endpoints[number].append(remote)
+            host.on_connected(remote)
+            self.scheduler.call_later(delay_us, self._complete_dial, local)
 
-    def _stand(self, near: End) -> None:
-        if not near.closed and near.host.up and near.host.life == near.life:
-            near.host.connected(near)
+    def _complete_dial(self, local: ConnectionEndpoint) -> None:
+        if not local.closed and local.host.is_up and local.host.incarnation == local.incarnation:
+            local.host.on_connected(local)
 
-    def _fail_call(self, call: tuple[Host, int, int, Callable[[int], None]]) -> None:
-        caller, life, number, failed = call
-        if caller.up and caller.life == life:
-            failed(number)
+    def _fail_dial(self, attempt: tuple[NetworkHost, int, int, Callable[[int], None]]) -> None:
+        dialer, incarnation, number, on_failed = attempt
+        if dialer.is_up and dialer.incarnation == incarnation:
+            on_failed(number)
 
-    # ── messages ──────────────────────────────────────────────────────────────────────────────────
+    # Messages
 
-    def send(self, end: End, batch: list[bytes]) -> None:
-        """Send messages to the other side, all at once."""
+    def send(self, endpoint: ConnectionEndpoint, batch: list[bytes]) -> None:
+        """Send a batch of messages to the other side."""
         size = 0
-        number = end.host.number
+        number = endpoint.host.number
         for data in batch:
             size += len(data)
             self.on_send(number, data)
         packets = 1 + size // PACKET_BYTES
-        wire = size + FRAME_OVERHEAD * len(batch) + PACKET_OVERHEAD * packets
+        wire_bytes = size + FRAME_OVERHEAD * len(batch) + PACKET_OVERHEAD * packets
         traffic = self.traffic
         traffic.messages += len(batch)
         traffic.bytes += size
-        traffic.wire_bytes += wire
+        traffic.wire_bytes += wire_bytes
         traffic.packets += packets
-        self.sent[number] += wire
-        if self._sides is not None and self._sides[number] != self._sides[end.other.host.number]:
-            self.crossed += size
-        end.unread += size
-        self._put_on_wire(end, batch, wire, packets)
+        self.sent_bytes[number] += wire_bytes
+        if (
+            self._last_partition_sides is not None
+            and self._last_partition_sides[number] != self._last_partition_sides[endpoint.remote.host.number]
+        ):
+            self.cross_partition_bytes += size
+        endpoint.in_flight_bytes += size
+        self._transmit(endpoint, batch, wire_bytes, packets)
 
-    def close(self, end: End) -> None:
-        """Hang up; what was sent before still arrives."""
-        if not end.closed:
-            end.closed = True
-            self._ends[end.host.number].remove(end)
-            self._put_on_wire(end, None, PACKET_OVERHEAD, 1)
+    def close(self, endpoint: ConnectionEndpoint) -> None:
+        """Close the connection. Messages already sent are still delivered."""
+        if not endpoint.closed:
+            endpoint.closed = True
+            self._endpoints[endpoint.host.number].remove(endpoint)
+            self._transmit(endpoint, None, PACKET_OVERHEAD, 1)
 
-    def is_full(self, end: End) -> bool:
-        """Whether this side must wait before it sends more; its host is told when there is room."""
-        number = end.host.number
-        if end.unread > SOCKET_BUFFER:
-            end.wants_room = True
+    def is_full(self, endpoint: ConnectionEndpoint) -> bool:
+        """Return whether the sender must wait. If so, its host gets `on_writable` later."""
+        number = endpoint.host.number
+        if endpoint.in_flight_bytes > SOCKET_BUFFER_BYTES:
+            endpoint.wants_writable = True
             return True
         if self._free_us[number] > self.scheduler.now_us + 100 * MS:
-            if not end.wants_room:
-                end.wants_room = True
-                self.scheduler.at(self._free_us[number], self._tell_room, end)
+            if not endpoint.wants_writable:
+                endpoint.wants_writable = True
+                self.scheduler.call_at(self._free_us[number], self._notify_writable, endpoint)
             return True
         return False
 
-    def _put_on_wire(self, end: End, batch: list[bytes] | None, wire: int, packets: int) -> None:
+    def _transmit(self, endpoint: ConnectionEndpoint, batch: list[bytes] | None, wire_bytes: int, packets: int) -> None:
         now_us = self.scheduler.now_us
-        number = end.host.number
+        number = endpoint.host.number
         leaves_us = now_us
         if self._bandwidth_bps:
             leaves_us = self._free_us[number] = (
-                max(now_us, self._free_us[number]) + wire * 8_000_000 // self._bandwidth_bps
+                max(now_us, self._free_us[number]) + wire_bytes * 8_000_000 // self._bandwidth_bps
             )
-        arrives_us = leaves_us + end.delay_us + int(self._random.random() * end.delay_us * 0.1)
+        arrives_us = leaves_us + endpoint.delay_us + int(self._random.random() * endpoint.delay_us * 0.1)
         if self.loss:
-            arrives_us += self._retries_us(end, packets)
+            arrives_us += self._draw_retransmit_delay_us(endpoint, packets)
             if arrives_us < 0:
-                self._break(end)
+                self._break_connection(endpoint)
                 return
-        # In order: nothing overtakes what was sent before it.
-        end.arrives_us = max(arrives_us, end.arrives_us)
-        self.scheduler.at(end.arrives_us, self._arrive, (end, batch))
+        # Preserve the order of messages.
+        endpoint.arrives_us = max(arrives_us, endpoint.arrives_us)
+        self.scheduler.call_at(endpoint.arrives_us, self._deliver, (endpoint, batch))
 
-    def _retries_us(self, end: End, packets: int) -> int:
-        """Return by how much lost packets delay the last of *packets*; far below zero if the connection breaks."""
+    def _draw_retransmit_delay_us(self, endpoint: ConnectionEndpoint, packets: int) -> int:
+        """Return the delay caused by packet loss, or a large negative value if the connection breaks."""
         worst_us = 0
         for _ in range(packets):
-            wait_us, delay_us, losses = max(FIRST_RETRY_US, 3 * end.delay_us), 0, 0
+            wait_us, delay_us, losses = max(INITIAL_RETRANSMIT_US, 3 * endpoint.delay_us), 0, 0
             while self._random.random() < self.loss:
                 losses += 1
                 delay_us += wait_us
@@ -269,106 +281,117 @@ class Network:
             worst_us = max(worst_us, delay_us)
         return worst_us
 
-    def _arrive(self, sent: tuple[End, list[bytes] | None]) -> None:
-        end, batch = sent
-        far = end.other
-        host = far.host
-        if self._is_stopped(end.host.number, host.number):
-            if end.held is None:
-                end.held = []
-                self._held.append(end)
-            end.held.append(batch)
+    def _deliver(self, sent: tuple[ConnectionEndpoint, list[bytes] | None]) -> None:
+        endpoint, batch = sent
+        remote = endpoint.remote
+        host = remote.host
+        if self._is_blocked(endpoint.host.number, host.number):
+            if endpoint.blocked_batches is None:
+                endpoint.blocked_batches = []
+                self._blocked_endpoints.append(endpoint)
+            endpoint.blocked_batches.append(batch)
             return
-        if end.held is not None:
-            end.held.append(batch)  # behind what is still on its way after the cut
+        if endpoint.blocked_batches is not None:
+            endpoint.blocked_batches.append(batch)  # queue behind the messages still held after the partition
             return
         if batch is not None:
-            end.unread -= sum(map(len, batch))
-            if end.wants_room and end.unread <= SOCKET_BUFFER:
-                self.scheduler.after(end.delay_us, self._tell_room, end)
-        if not host.up:
-            return  # into the void: nobody there says anything
-        if far.closed or host.life != far.life:
-            # Of another life of that machine, or hung up: it answers with a reset.
-            if not end.closed:
-                self.scheduler.after(end.delay_us, self._reset, end)
+            endpoint.in_flight_bytes -= sum(map(len, batch))
+            if endpoint.wants_writable and endpoint.in_flight_bytes <= SOCKET_BUFFER_BYTES:
+                self.scheduler.call_later(endpoint.delay_us, self._notify_writable, endpoint)
+        if not host.is_up:
+            return  # dropped silently: the host is down
+        if remote.closed or host.incarnation != remote.incarnation:
+            # The host has restarted or closed the connection, so it responds with a reset.
+            if not endpoint.closed:
+                self.scheduler.call_later(endpoint.delay_us, self._reset, endpoint)
             return
         if batch is None:
-            far.closed = True
-            self._ends[host.number].remove(far)
-            host.disconnected(far)
+            remote.closed = True
+            self._endpoints[host.number].remove(remote)
+            host.on_disconnected(remote)
             return
-        self._trace.update(pack("<QII", self.scheduler.now_us, end.host.number, host.number))
+        self._trace.update(pack("<QII", self.scheduler.now_us, endpoint.host.number, host.number))
         self._trace.update(b"".join(batch))
-        if self.replay and self._random.random() < self.replay:
-            news = [data for data in batch if data[1] in REPEATED]
-            if news:
-                self.scheduler.after(int(self._random.random() * REPEATED_WITHIN_US), self._repeat, (far, news))
-        host.receive(far, batch)
+        if self.duplicate_rate and self._random.random() < self.duplicate_rate:
+            duplicates = [data for data in batch if data[1] in DUPLICABLE_KINDS]
+            if duplicates:
+                self.scheduler.call_later(
+                    int(self._random.random() * MAX_DUPLICATE_DELAY_US), self._deliver_duplicate, (remote, duplicates)
+                )
+        host.receive(remote, batch)
 
-    def _repeat(self, sent: tuple[End, list[bytes]]) -> None:
-        """What has arrived arrives again, if the connection still stands."""
-        far, news = sent
-        if not far.closed and far.host.up and far.host.life == far.life:
-            self.repeats += len(news)
-            far.host.receive(far, news)
+    def _deliver_duplicate(self, sent: tuple[ConnectionEndpoint, list[bytes]]) -> None:
+        """Deliver messages again if the connection is still open."""
+        remote, duplicates = sent
+        if not remote.closed and remote.host.is_up and remote.host.incarnation == remote.incarnation:
+            self.duplicate_count += len(duplicates)
+            remote.host.receive(remote, duplicates)
 
-    def _tell_room(self, end: End) -> None:
-        if end.wants_room and not end.closed and end.host.up and end.host.life == end.life:
-            end.wants_room = False
-            end.host.room(end)
+    def _notify_writable(self, endpoint: ConnectionEndpoint) -> None:
+        if (
+            endpoint.wants_writable
+            and not endpoint.closed
+            and endpoint.host.is_up
+            and endpoint.host.incarnation == endpoint.incarnation
+        ):
+            endpoint.wants_writable = False
+            endpoint.host.on_writable(endpoint)
 
-    def _reset(self, end: End) -> None:
-        if not end.closed and end.host.up and end.host.life == end.life:
-            end.closed = True
-            self._ends[end.host.number].remove(end)
-            end.host.disconnected(end)
+    def _reset(self, endpoint: ConnectionEndpoint) -> None:
+        if not endpoint.closed and endpoint.host.is_up and endpoint.host.incarnation == endpoint.incarnation:
+            endpoint.closed = True
+            self._endpoints[endpoint.host.number].remove(endpoint)
+            endpoint.host.on_disconnected(endpoint)
 
-    def _break(self, end: End) -> None:
-        """Too much was lost in a row: both sides find out that the connection is gone."""
+    def _break_connection(self, endpoint: ConnectionEndpoint) -> None:
+        """Break a connection after too many consecutive losses; both sides notice eventually."""
         self.traffic.broken += 1
-        self.scheduler.after(0, self._reset, end)
-        self.scheduler.after(25 * SECOND, self._reset, end.other)
+        self.scheduler.call_later(0, self._reset, endpoint)
+        self.scheduler.call_later(25 * SECOND, self._reset, endpoint.remote)
 
-    # ── what goes wrong ───────────────────────────────────────────────────────────────────────────
+    # Fault injection
 
-    def crash(self, host: Host, *, resets: bool) -> None:
-        """A node is gone: with *resets* its machine hangs up on all, as after kill -9; else there is silence.
+    def crash(self, host: NetworkHost, *, resets: bool) -> None:
+        """Drop the connections of a host that is already marked as down.
 
-        The host must have been marked as down before.
+        With *resets*, peers get a TCP reset, as after kill -9; otherwise the host just goes silent.
         """
-        for end in self._ends[host.number]:
-            end.closed = True
+        for endpoint in self._endpoints[host.number]:
+            endpoint.closed = True
             if resets:
-                self.scheduler.after(end.delay_us, self._reset, end.other)
-        self._ends[host.number].clear()
+                self.scheduler.call_later(endpoint.delay_us, self._reset, endpoint.remote)
+        self._endpoints[host.number].clear()
 
-    def cut(self, side: list[int], *, one_way: bool = False) -> None:
-        """From now on nothing passes between nodes of different sides; *one_way*: nothing from side 0 to side 1."""
-        self.side = self._sides = side
+    def partition(self, sides: list[int], *, one_way: bool = False) -> None:
+        """Block traffic between nodes on different sides; with *one_way*, only from side 0 to side 1."""
+        self.partition_sides = self._last_partition_sides = sides
         self.one_way = one_way
-        self.crossed = 0
+        self.cross_partition_bytes = 0
 
     def heal(self) -> None:
-        """The cut is over: what was held back is sent again, within the wait that has grown meanwhile."""
-        self.side = None
-        held, self._held = self._held, []
-        for end in held:
-            self.scheduler.after(int(self._random.random() * 10 * SECOND) + end.delay_us, self._release, end)
+        """End the partition. Held messages are retransmitted after a random backoff."""
+        self.partition_sides = None
+        blocked, self._blocked_endpoints = self._blocked_endpoints, []
+        for endpoint in blocked:
+            self.scheduler.call_later(
+                int(self._random.random() * 10 * SECOND) + endpoint.delay_us, self._release, endpoint
+            )
 
-    def _release(self, end: End) -> None:
-        batches, end.held = end.held or [], None
+    def _release(self, endpoint: ConnectionEndpoint) -> None:
+        batches, endpoint.blocked_batches = endpoint.blocked_batches or [], None
         for batch in batches:
-            self._arrive((end, batch))
+            self._deliver((endpoint, batch))
 
-    def _is_stopped(self, sender: int, receiver: int) -> bool:
-        """Whether what *sender* says does not get through to *receiver*."""
-        return self._is_cut(sender, receiver) and (not self.one_way or (self.side or [])[sender] == 0)
+    def _is_blocked(self, sender: int, receiver: int) -> bool:
+        """Return whether messages from *sender* to *receiver* are blocked."""
+        return self._is_partitioned(sender, receiver) and (
+            not self.one_way or (self.partition_sides or [])[sender] == 0
+        )
 
-    def _is_cut(self, one: int, other: int) -> bool:
-        """Whether neither can call the other: a call needs both directions."""
-        return self.side is not None and self.side[one] != self.side[other]
+    def _is_partitioned(self, first: int, second: int) -> bool:
+        """Return whether two nodes cannot dial each other, which needs both directions."""
+        return self.partition_sides is not None and self.partition_sides[first] != self.partition_sides[second]
 
-    def _delay_us(self, one: int, other: int) -> int:
-        factor = FACTORS[self.region[one]][self.region[other]]
+    def _draw_latency_us(self, first: int, second: int) -> int:
+        factor = REGION_LATENCY_FACTORS[self.region[first]][self.region[second]]
         return int(self._latency_us * factor * (0.8 + 0.4 * self._random.random())) + 500

@@ -1,9 +1,8 @@
-"""One simulated node: what `coopnode.gossip.gossiper` does between the rules' own classes, driven by events.
+"""A simulated node: an event-driven counterpart of the daemon's gossip service.
 
-Sessions, broadcast, catch-up, door, answers and store speak for themselves; here is only the order between them, and
-it is the daemon's: shape and turn, then the door, then a durable commit, then others are told. The thing to
-understand: every entry (a message, a timer, a commit) ends in `finish`, which writes what there is to say on every
-link that was touched and sets the one timer of the node.
+It runs the real session, broadcast, catch-up, ingest and request code in the daemon's order: session checks,
+validation, durable commit, then relay. Every entry point (message, timer, commit) ends with `flush`, which writes
+pending messages and sets the node's single timer.
 """
 
 from __future__ import annotations
@@ -12,358 +11,403 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random
 
-from coopnode.ingest import Ingest
-from coopnode.simulator.caller import Caller
-from coopnode.simulator.coop import BEGINNING_MS, Coop, Member
-from coopnode.simulator.link import NEVER_US, Link
-from coopnode.simulator.memory import MemoryTables
-from coopnode.simulator.network import End, Network
-from coopnode.simulator.record import Recorder
-from coopnode.simulator.scheduler import MS, SECOND, Scheduler
-from coopnode.simulator.talk import Talk
-from coopnode.simulator.writer import Batch, Writer
-from protocol.errors import Reason
-from protocol.gossip import Broadcast
-from protocol.head import Version, next_version
-from protocol.items import ItemKind
-from protocol.limits import MAX_AHEAD_MS
-from protocol.messages import Graft, Have, Message, Pong, Prune, Put, Question, Status, Twin
-from protocol.overlay import LinkOf
-from protocol.session import Answered, Closed, Event, Me, Opened, Received, Role, Session, Silent, State, Unanswered
+from coopnode.core.ingest.pipeline import IngestPipeline
+from coopnode.protocol.catalog.head import StreamVersion, next_version
+from coopnode.protocol.errors import RejectionReason
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.messages import (
+    DuplicateNodeMessage,
+    GraftMessage,
+    HaveMessage,
+    PeerRequest,
+    PongMessage,
+    PruneMessage,
+    PushMessage,
+    StatusMessage,
+    WireMessage,
+)
+from coopnode.protocol.p2p.overlay import OverlayConnection
+from coopnode.protocol.p2p.plumtree import PlumtreeBroadcast
+from coopnode.protocol.p2p.session import (
+    LocalPeer,
+    MessageReceived,
+    PeerSession,
+    PeerUnresponsive,
+    RequestFailed,
+    ResponseReceived,
+    SessionClosed,
+    SessionEvent,
+    SessionOpened,
+    SessionRole,
+    SessionState,
+)
+from coopnode.simulator.connection import NEVER_US, SimulatedConnection
+from coopnode.simulator.coop import START_TIME_MS, SimulatedCoop, SimulatedMember
+from coopnode.simulator.dialer import SimulatedDialer
+from coopnode.simulator.ingest import IngestBatch, SimulatedWriter
+from coopnode.simulator.network import ConnectionEndpoint, SimulatedNetwork
+from coopnode.simulator.recorder import SimulationRecorder
+from coopnode.simulator.scheduler import MS, SECOND, EventScheduler
+from coopnode.simulator.storage import MemoryTransaction
+from coopnode.simulator.sync import SimulatedSync
 
-JUDGED_US = 60 * SECOND
+ADMISSION_TIMEOUT_US = 60 * SECOND
 
 
 @dataclass(frozen=True, slots=True)
-class Stage:
-    """What all nodes of a run share."""
+class SimulationEnvironment:
+    """The objects and options shared by all nodes of a run."""
 
-    scheduler: Scheduler
-    network: Network
-    coop: Coop
-    recorder: Recorder
+    scheduler: EventScheduler
+    network: SimulatedNetwork
+    coop: SimulatedCoop
+    recorder: SimulationRecorder
     random: Random
     commit_us: int
     anti_entropy: bool = True
-    """Whether nodes hear each other out from time to time, not only on opening a link."""
-    dials: bool = True
-    """Whether nodes look for links by themselves."""
+    """Whether nodes catch up periodically, not only when a connection opens."""
+    auto_dial: bool = True
+    """Whether nodes dial peers on their own."""
     broadcast: bool = True
-    """Whether what is new is told on at once."""
-    lazy: bool = True
-    """Whether names are told and fetched; without, a torn tree stays torn. For showing what they are good for."""
+    """Whether new items are broadcast."""
+    lazy_push: bool = True
+    """Whether IHAVE and GRAFT are used. Without them a broken tree is never repaired, which shows their effect."""
 
 
 class SimulatedNode:
-    """One member's node. `start` and `crash` it."""
+    """One member's node, controlled with `start` and `crash`."""
 
-    honest = True
+    is_honest = True
 
-    def __init__(self, stage: Stage, member: Member, tables: MemoryTables, skew_ms: int) -> None:
-        self.stage = stage
+    def __init__(
+        self, env: SimulationEnvironment, member: SimulatedMember, tx: MemoryTransaction, skew_ms: int
+    ) -> None:
+        self.env = env
         self.member = member
         self.number = member.number
-        self.tables = tables
-        self.up = False
-        self.refuses = False
-        """While it is down: whether its machine says at once that nobody is there."""
-        self.life = 0
+        self.tables = tx
+        self.is_up = False
+        self.refuses_connections = False
+        """While the node is down: whether its machine refuses connections immediately."""
+        self.incarnation = 0
         self.skew_ms = skew_ms
-        self.leapt_ms = 0
-        """Time that was not played: it has gone by for the calendar, not for timers."""
-        self.links: dict[Link, None] = {}
-        self.scheduler = stage.scheduler
-        self.network = stage.network
-        self.recorder = stage.recorder
-        self._version: Version | None = None
-        """Of the own head that was signed last. It outlives the store, as the high-water mark beside it does."""
+        self.skipped_ms = 0
+        """Skipped time, which advances the wall clock but not the timers."""
+        self.connections: dict[SimulatedConnection, None] = {}
+        self.scheduler = env.scheduler
+        self.network = env.network
+        self.recorder = env.recorder
+        self._version: StreamVersion | None = None
+        """Version of the last signed head. Survives data loss, like the high-water mark."""
         self._epoch = 1
-        self._begin_life()
+        self._reset_volatile_state()
 
-    def _begin_life(self) -> None:
-        """Begin with what lies in memory only."""
-        stage = self.stage
-        self.broadcast: Broadcast[Link] = Broadcast()
-        self.ingest = Ingest(self.member.member_id, self.now_ms, stage.coop.memory.tools_of_ingest())
-        self.ingest.membership = stage.coop.membership
-        self.writer = self._make_writer()
-        self.caller = Caller(self)
-        self.talk = self._make_talk()
-        instance = stage.coop.secret("instance", self.number, self.life)[:8]
-        self._me = Me(stage.coop.coop_id, self.member.identity, self.member.seed, instance)
-        self.links.clear()
-        self.dirty: dict[Link, None] = {}
-        """Links on which there may be something to say."""
+    def _reset_volatile_state(self) -> None:
+        """Reset all in-memory state."""
+        env = self.env
+        self.broadcast: PlumtreeBroadcast[SimulatedConnection] = PlumtreeBroadcast()
+        self.ingest = IngestPipeline(self.member.member_id, self.now_ms, env.coop.cache.get_head_functions())
+        self.ingest.membership = env.coop.membership
+        self.writer = self._create_ingest_writer()
+        self.dialer = SimulatedDialer(self)
+        self.sync = self._create_sync()
+        instance = env.coop.derive_bytes("instance", self.number, self.incarnation)[:8]
+        self._local_peer = LocalPeer(env.coop.coop_id, self.member.identity, self.member.seed, instance)
+        self.connections.clear()
+        self.dirty: dict[SimulatedConnection, None] = {}
+        """Connections that may have messages to send."""
         self._timer_us = NEVER_US
 
-    def _make_writer(self) -> Writer:
-        return Writer(self)
+    def _create_ingest_writer(self) -> SimulatedWriter:
+        return SimulatedWriter(self)
 
-    def _make_talk(self) -> Talk:
-        return Talk(self)
+    def _create_sync(self) -> SimulatedSync:
+        return SimulatedSync(self)
 
-    # ── life ──────────────────────────────────────────────────────────────────────────────────────
+    # Lifecycle
 
     def now_ms(self) -> int:
-        """What this node's clock shows to people."""
-        return BEGINNING_MS + self.scheduler.now_us // MS + self.leapt_ms + self.skew_ms
+        """Return this node's wall-clock time, including skew."""
+        return START_TIME_MS + self.scheduler.now_us // MS + self.skipped_ms + self.skew_ms
 
-    def steady_ms(self) -> int:
-        """What its timers go by."""
+    def monotonic_ms(self) -> int:
+        """Return the monotonic time used for timers."""
         return self.scheduler.now_us // MS
 
     def start(self) -> None:
-        """Begin a life: memory is empty, the store is as it was."""
-        self.life += 1
-        self.up = True
-        self._begin_life()
-        self.caller.begin(visits=self.stage.anti_entropy)
-        self.finish()
+        """Start the node with empty memory and its existing storage."""
+        self.incarnation += 1
+        self.is_up = True
+        self._reset_volatile_state()
+        self.dialer.start(anti_entropy=self.env.anti_entropy)
+        self.flush()
 
     def crash(self, *, resets: bool) -> None:
-        """End this life in the middle of what it does; *resets*: its machine runs on and hangs up on all peers."""
-        self.up, self.refuses = False, resets
+        """Crash the node. With *resets*, its machine stays up and resets all connections."""
+        self.is_up, self.refuses_connections = False, resets
         self.network.crash(self, resets=resets)
-        self._begin_life()
+        self._reset_volatile_state()
 
-    def lose(self, share: float) -> None:
-        """Lose a *share* of the store while down, as with an old backup; then peers' cursors into it mean nothing."""
-        for item_id in self.tables.items.own_ids():
-            if self.stage.random.random() < share:
-                self.tables.items.remove(item_id)
-        self.tables.meta.set("store_nonce", self.stage.random.randbytes(8))
-        self.tables.peers.forget_cursors()
+    def lose_items(self, share: float) -> None:
+        """Lose a *share* of the stored items while down, as with an old backup, invalidating all cursors."""
+        for item_id in self.tables.gossip_items.list_unshared_ids():
+            if self.env.random.random() < share:
+                self.tables.gossip_items.delete(item_id)
+        self.tables.meta.set("store_nonce", self.env.random.randbytes(8))
+        self.tables.peers.clear_cursors()
         self._epoch += 1
 
-    def was_ahead(self) -> bool:
-        """Whether the last own head is dated so far in the future that nobody may take it in."""
-        return self._version is not None and self._version.rev > (self.now_ms() + MAX_AHEAD_MS) * 1_000
+    def has_future_head(self) -> bool:
+        """Return whether the last own head is too far in the future for peers to accept."""
+        return self._version is not None and self._version.rev > (self.now_ms() + MAX_CLOCK_SKEW_MS) * 1_000
 
     def publish(self, content: bytes) -> bytes:
-        """Sign the next head of the own catalogue and return it; it goes out when it is durable."""
-        if self.was_ahead():
-            self._epoch += 1  # peers would park what comes after
+        """Sign and return the next own head. It is broadcast once committed."""
+        if self.has_future_head():
+            self._epoch += 1  # otherwise peers would defer all later heads
         self._version = next_version(self._version, self._epoch, self.now_ms() * 1_000)
-        data = self.stage.coop.head(self.member, self._version.rev, content, epoch=self._version.epoch)
-        self.writer.give(Batch([(ItemKind.HEAD, data)], None, pushed=False))
-        self.finish()
+        data = self.env.coop.sign_head(self.member, self._version.rev, content, epoch=self._version.epoch)
+        self.writer.enqueue(IngestBatch([(ItemKind.HEAD, data)], None, pushed=False))
+        self.flush()
         return data
 
-    def say_all(self, statement: bytes) -> None:
-        """Keep an own statement and tell it to all."""
-        self.writer.give(Batch([(ItemKind.STATEMENT, statement)], None, pushed=False))
-        self.finish()
+    def publish_statement(self, statement: bytes) -> None:
+        """Store and broadcast an own statement."""
+        self.writer.enqueue(IngestBatch([(ItemKind.STATEMENT, statement)], None, pushed=False))
+        self.flush()
 
-    # ── what the network tells ────────────────────────────────────────────────────────────────────
+    # Network callbacks
 
-    def connected(self, end: End) -> None:
-        """A connection stands: begin a session on it."""
-        visit = end.dialed and self.caller.answered(end.other.host.number)
-        role = Role.DIALER if end.dialed else Role.LISTENER
-        nonce = self.stage.random.randbytes(32)
-        session = Session(self._me, role, nonce, self.steady_ms(), self.stage.coop.memory.tools_of_sessions())
-        link = end.link = Link(end, session, self.scheduler.now_us, visit=visit)
-        self.links[link] = None
-        self.dirty[link] = None
-        self.finish()
+    def on_connected(self, endpoint: ConnectionEndpoint) -> None:
+        """Start a session on a new connection."""
+        visit = endpoint.is_outbound and self.dialer.on_connected(endpoint.remote.host.number)
+        role = SessionRole.DIALER if endpoint.is_outbound else SessionRole.LISTENER
+        nonce = self.env.random.randbytes(32)
+        session = PeerSession(
+            self._local_peer, role, nonce, self.monotonic_ms(), self.env.coop.cache.get_session_functions()
+        )
+        connection = endpoint.connection = SimulatedConnection(endpoint, session, self.scheduler.now_us, visit=visit)
+        self.connections[connection] = None
+        self.dirty[connection] = None
+        self.flush()
 
-    def receive(self, end: End, batch: list[bytes]) -> None:
-        """Take messages that have arrived."""
-        link = end.link
-        assert isinstance(link, Link)
-        link.inbox.extend(batch)
-        self.read(link)
-        self.finish()
+    def receive(self, endpoint: ConnectionEndpoint, batch: list[bytes]) -> None:
+        """Process incoming messages."""
+        connection = endpoint.connection
+        assert isinstance(connection, SimulatedConnection)
+        connection.inbox.extend(batch)
+        self.process_inbox(connection)
+        self.flush()
 
-    def disconnected(self, end: End) -> None:
-        """Note that the peer has hung up, or that the connection broke."""
-        link = end.link
-        assert isinstance(link, Link)
-        if link.blocked and link.inbox:
-            link.ended = True  # what it has said before is still read
+    def on_disconnected(self, endpoint: ConnectionEndpoint) -> None:
+        """Handle a connection that the peer closed or that broke."""
+        connection = endpoint.connection
+        assert isinstance(connection, SimulatedConnection)
+        if connection.blocked and connection.inbox:
+            connection.ended = True  # buffered messages are still processed
             return
-        self.handle(link, link.session.lost())
-        self.finish()
+        self.handle_events(connection, connection.session.connection_lost())
+        self.flush()
 
-    def room(self, end: End) -> None:
-        """Note that more can be sent."""
-        if isinstance(end.link, Link):
-            self.dirty[end.link] = None
-            self.finish()
+    def on_writable(self, endpoint: ConnectionEndpoint) -> None:
+        """Resume sending on a connection."""
+        if isinstance(endpoint.connection, SimulatedConnection):
+            self.dirty[endpoint.connection] = None
+            self.flush()
 
-    # ── links ─────────────────────────────────────────────────────────────────────────────────────
+    # Connections
 
-    def linked(self) -> dict[bytes, Link]:
-        """Return the open links by member."""
-        return {link.peer: link for link in self.links if link.peer is not None and link.is_open}
-
-    def standings(self) -> dict[bytes, LinkOf]:
-        """Return what counts of the links, by member; visits do not count."""
+    def get_connections(self) -> dict[bytes, SimulatedConnection]:
+        """Return the open connections by member ID."""
         return {
-            peer: LinkOf(ours=link.dialed, silent=link.session.is_silent)
-            for peer, link in self.linked().items()
-            if not link.visit
+            connection.peer: connection
+            for connection in self.connections
+            if connection.peer is not None and connection.is_open
         }
 
-    def read(self, link: Link) -> None:
-        """Read what a link has brought, as far as it is not blocked by a commit."""
-        while link.inbox and not link.blocked and link.session.state is not State.CLOSED:
-            self.handle(link, link.session.receive(link.inbox.popleft(), self.steady_ms()))
-            self.dirty[link] = None
-        if link.ended and not link.blocked:
-            self.handle(link, link.session.lost())
+    def get_neighbors(self) -> dict[bytes, OverlayConnection]:
+        """Return the overlay state of each connection by member ID, excluding visits."""
+        return {
+            peer: OverlayConnection(
+                is_outbound=connection.is_outbound, is_unresponsive=connection.session.is_unresponsive
+            )
+            for peer, connection in self.get_connections().items()
+            if not connection.is_visit
+        }
 
-    def say(self, link: Link, message: Message) -> None:
-        """Send a message if the link still stands."""
-        if link.is_open:
-            link.session.send(message)
-            self.dirty[link] = None
+    def process_inbox(self, connection: SimulatedConnection) -> None:
+        """Process a connection's buffered messages until it is blocked by a commit."""
+        while connection.inbox and not connection.blocked and connection.session.state is not SessionState.CLOSED:
+            self.handle_events(connection, connection.session.receive(connection.inbox.popleft(), self.monotonic_ms()))
+            self.dirty[connection] = None
+        if connection.ended and not connection.blocked:
+            self.handle_events(connection, connection.session.connection_lost())
 
-    def close(self, link: Link, reason: Reason | None = None, detail: str = "") -> None:
-        """End a session from our side."""
-        self.dirty[link] = None
-        self.handle(link, link.session.close(reason, detail))
+    def send(self, connection: SimulatedConnection, message: WireMessage) -> None:
+        """Queue a message; do nothing if the connection is not open."""
+        if connection.is_open:
+            connection.session.send(message)
+            self.dirty[connection] = None
 
-    def handle(self, link: Link, events: Sequence[Event]) -> None:
-        """Do what events of a session demand."""
+    def close(self, connection: SimulatedConnection, reason: RejectionReason | None = None, detail: str = "") -> None:
+        """Close a session from this side."""
+        self.dirty[connection] = None
+        self.handle_events(connection, connection.session.close(reason, detail))
+
+    def handle_events(self, connection: SimulatedConnection, events: Sequence[SessionEvent]) -> None:
+        """Handle the events of a session."""
         for event in events:
             match event:
-                case Received():
-                    self._on_message(link, event.message)
-                case Answered():
-                    self.talk.on_answer(link, event.question, event.answer)
-                case Unanswered():
-                    link.exchanges.pop(event.question.request, None)
-                case Opened():
-                    self.talk.on_opened(link, event)
-                case Silent():
-                    self._suspect(link)
-                case Closed():
-                    self._on_closed(link, event)
+                case MessageReceived():
+                    self._on_message(connection, event.message)
+                case ResponseReceived():
+                    self.sync.on_response(connection, event.request, event.response)
+                case RequestFailed():
+                    connection.exchanges.pop(event.request.request, None)
+                case SessionOpened():
+                    self.sync.on_opened(connection, event)
+                case PeerUnresponsive():
+                    self._on_peer_silent(connection)
+                case SessionClosed():
+                    self._on_closed(connection, event)
 
-    def _on_message(self, link: Link, message: Message) -> None:
+    def _on_message(self, connection: SimulatedConnection, message: WireMessage) -> None:
         match message:
-            case Put():
-                self.writer.take(link, message.identities, message.statements, message.heads, pushed=True)
-            case Have() | Graft() | Prune():
-                self.hear(link, message)
-            case Status():
-                self.talk.on_status(link, message)
-            case Pong():
-                if link.probe is not None and message.nonce == link.probed:
-                    link.probe(True)
-            case Twin():
-                self.recorder.twins += 1
-            case _ if isinstance(message, Question):
-                self.talk.on_question(link, message)
+            case PushMessage():
+                self.writer.receive_items(
+                    connection, message.identities, message.statements, message.heads, pushed=True
+                )
+            case HaveMessage() | GraftMessage() | PruneMessage():
+                self.handle_control_message(connection, message)
+            case StatusMessage():
+                self.sync.on_status(connection, message)
+            case PongMessage():
+                if connection.probe is not None and message.nonce == connection.probe_nonce:
+                    connection.probe(True)
+            case DuplicateNodeMessage():
+                self.recorder.duplicate_node_reports += 1
+            case _ if isinstance(message, PeerRequest):
+                self.sync.on_request(connection, message)
 
-    def hear(self, link: Link, message: Have | Graft | Prune) -> None:
-        """Take what a peer says about the tree."""
-        if self.stage.lazy:
-            self.wake(self.broadcast.receive(link, message, self.steady_ms()))
+    def handle_control_message(
+        self, connection: SimulatedConnection, message: HaveMessage | GraftMessage | PruneMessage
+    ) -> None:
+        """Handle a Plumtree IHAVE, GRAFT or PRUNE message."""
+        if self.env.lazy_push:
+            self.wake(self.broadcast.receive(connection, message, self.monotonic_ms()))
 
-    def _on_closed(self, link: Link, closed: Closed) -> None:
-        honest = self.honest and self.network.hosts[link.peer_number].honest
+    def _on_closed(self, connection: SimulatedConnection, closed: SessionClosed) -> None:
+        both_honest = self.is_honest and self.network.hosts[connection.peer_number].is_honest
         if closed.reason is not None:
-            (self.recorder.faults if honest else self.recorder.closings)[closed.reason.value] += 1
-        self.links.pop(link, None)
-        self.broadcast.drop(link, self.steady_ms())
-        link.exchanges.clear()
-        if link.probe is not None:
-            link.probe(False)
-        self.dirty[link] = None
-        self.caller.ended(link)
+            (self.recorder.faults if both_honest else self.recorder.byzantine_faults)[closed.reason.value] += 1
+        self.connections.pop(connection, None)
+        self.broadcast.remove_connection(connection, self.monotonic_ms())
+        connection.exchanges.clear()
+        if connection.probe is not None:
+            connection.probe(False)
+        self.dirty[connection] = None
+        self.dialer.on_closed(connection)
 
-    def _suspect(self, link: Link) -> None:
-        """A peer has fallen silent. Where one has gone, others may have: ask all the others at once."""
+    def _on_peer_silent(self, connection: SimulatedConnection) -> None:
+        """Mark a silent peer as suspect and probe all others, since failures are often correlated."""
         self.recorder.suspected += 1
-        self.broadcast.suspect(link, self.steady_ms())
-        for other in self.links:
-            if other is not link:
-                other.session.probe(self.steady_ms())
+        self.broadcast.mark_suspect(connection, self.monotonic_ms())
+        for other in self.connections:
+            if other is not connection:
+                other.session.probe(self.monotonic_ms())
                 self.dirty[other] = None
-        self.caller.look_soon()
+        self.dialer.schedule_dial()
 
-    # ── writing and time ──────────────────────────────────────────────────────────────────────────
+    # Output and timers
 
-    def wake(self, links: Sequence[Link]) -> None:
-        """There is something to say on these links."""
-        for link in links:
-            self.dirty[link] = None
+    def wake(self, connections: Sequence[SimulatedConnection]) -> None:
+        """Mark connections as having messages to send."""
+        for connection in connections:
+            self.dirty[connection] = None
 
-    def finish(self) -> None:
-        """Write what there is to say, and set the timer."""
-        if not self.up:
+    def flush(self) -> None:
+        """Write all pending messages and set the timer."""
+        if not self.is_up:
             return
         while self.dirty:
             dirty, self.dirty = self.dirty, {}
-            for link in dirty:
-                self._flush(link)
+            for connection in dirty:
+                self._flush_connection(connection)
         deadline_ms = self.broadcast.next_deadline()
         if deadline_ms is not None:
-            self.arm(deadline_ms * MS)
-        caller = self.caller
-        earliest_us = min(caller.look_us, caller.visit_us, self.writer.parked_us)
+            self.arm_timer(deadline_ms * MS)
+        dialer = self.dialer
+        earliest_us = min(dialer.next_dial_us, dialer.next_visit_us, self.writer.retry_deferred_us)
         if earliest_us < self._timer_us:
-            self.arm(earliest_us)
+            self.arm_timer(earliest_us)
 
-    def _flush(self, link: Link) -> None:
-        end, session = link.end, link.session
+    def _flush_connection(self, connection: SimulatedConnection) -> None:
+        endpoint, session = connection.endpoint, connection.session
         batch = session.data_to_send()
-        if session.state is State.OPEN and link in self.broadcast:
-            if self.network.is_full(end):
-                self.recorder.longest_queue = max(self.recorder.longest_queue, self.broadcast.waiting(link))
+        if session.state is SessionState.OPEN and connection in self.broadcast:
+            if self.network.is_full(endpoint):
+                self.recorder.longest_queue = max(
+                    self.recorder.longest_queue, self.broadcast.get_queue_length(connection)
+                )
             else:
-                now_ms = self.steady_ms()
-                while (news := self.broadcast.take(link, now_ms)) is not None:
-                    if self.stage.lazy or isinstance(news, Put | Prune):
-                        session.send(news)
+                now_ms = self.monotonic_ms()
+                while (message := self.broadcast.pop_message(connection, now_ms)) is not None:
+                    if self.env.lazy_push or isinstance(message, PushMessage | PruneMessage):
+                        session.send(message)
                         batch.extend(session.data_to_send())
-        if batch and not end.closed:
-            self.network.send(end, batch)
-        if session.state is State.CLOSED:
-            self.network.close(end)
+        if batch and not endpoint.closed:
+            self.network.send(endpoint, batch)
+        if session.state is SessionState.CLOSED:
+            self.network.close(endpoint)
             return
         deadline_ms = session.next_deadline()
         if deadline_ms is not None:
-            link.deadline_us = deadline_ms * MS
-            if link.deadline_us < self._timer_us:
-                self.arm(link.deadline_us)
+            connection.deadline_us = deadline_ms * MS
+            if connection.deadline_us < self._timer_us:
+                self.arm_timer(connection.deadline_us)
 
-    def arm(self, time_us: int) -> None:
-        """See to it that the timer goes off at *time_us* at the latest."""
+    def arm_timer(self, time_us: int) -> None:
+        """Make the timer fire no later than *time_us*."""
         if time_us < self._timer_us:
             self._timer_us = max(time_us, self.scheduler.now_us)
-            self.scheduler.at(time_us, self._on_timer, (self.life, self._timer_us))
+            self.scheduler.call_at(time_us, self._on_timer, (self.incarnation, self._timer_us))
 
     def _on_timer(self, set_for: tuple[int, int]) -> None:
-        life, time_us = set_for
-        if not self.up or life != self.life or time_us != self._timer_us:
+        incarnation, time_us = set_for
+        if not self.is_up or incarnation != self.incarnation or time_us != self._timer_us:
             return
         now_us = self.scheduler.now_us
         self._timer_us = NEVER_US
-        # Whoever has not been judged yet is looked at each time: it has a minute.
-        for link in [
-            one for one in self.links if one.deadline_us <= now_us or one.leave_us <= now_us or not one.judged
+        # Connections that are not admitted yet are checked every time, for the admission timeout.
+        for connection in [
+            candidate
+            for candidate in self.connections
+            if candidate.deadline_us <= now_us or candidate.visit_end_us <= now_us or not candidate.is_admitted
         ]:
-            self._tick(link, now_us)
+            self._tick_connection(connection, now_us)
         deadline_ms = self.broadcast.next_deadline()
         if deadline_ms is not None and deadline_ms * MS <= now_us:
-            self.wake(self.broadcast.tick(self.steady_ms()))
-        self.caller.tick(now_us)
+            self.wake(self.broadcast.tick(self.monotonic_ms()))
+        self.dialer.tick(now_us)
         self.writer.tick(now_us)
         self.tick(now_us)
-        self.finish()
-        self.arm(min((min(link.deadline_us, link.leave_us) for link in self.links), default=NEVER_US))
+        self.flush()
+        self.arm_timer(
+            min(
+                (min(connection.deadline_us, connection.visit_end_us) for connection in self.connections),
+                default=NEVER_US,
+            )
+        )
 
     def tick(self, now_us: int) -> None:
-        """Do what only some kinds of nodes do."""
+        """Run periodic work. A hook for subclasses."""
 
-    def _tick(self, link: Link, now_us: int) -> None:
-        if link.deadline_us <= now_us:
-            self.handle(link, link.session.tick(self.steady_ms()))
-            self.dirty[link] = None
-        if link.leave_us <= now_us:
-            self.close(link, None, "it was a visit")
-        elif not link.judged and now_us >= link.opened_us + JUDGED_US:
-            self.close(link, Reason.TIMED_OUT, "the peer did not say where it stands")
+    def _tick_connection(self, connection: SimulatedConnection, now_us: int) -> None:
+        if connection.deadline_us <= now_us:
+            self.handle_events(connection, connection.session.tick(self.monotonic_ms()))
+            self.dirty[connection] = None
+        if connection.visit_end_us <= now_us:
+            self.close(connection, None, "it was a visit")
+        elif not connection.is_admitted and now_us >= connection.opened_us + ADMISSION_TIMEOUT_US:
+            self.close(connection, RejectionReason.TIMED_OUT, "the peer did not say where it stands")

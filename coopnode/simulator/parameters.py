@@ -1,7 +1,4 @@
-"""What a simulation is asked for: a scenario by name, and numbers that may override its own.
-
-Every value is checked here, once, with a sentence for a person.
-"""
+"""Simulation parameters and their validation."""
 
 from __future__ import annotations
 
@@ -11,50 +8,50 @@ from dataclasses import dataclass, fields
 MAX_NODES = 100_000
 
 
-class ImpossibleError(ValueError):
-    """What was asked for cannot be simulated; the message says why."""
+class InvalidSimulationError(ValueError):
+    """The requested simulation is invalid; the message says why."""
 
 
 @dataclass(frozen=True, slots=True)
-class Parameters:
-    """Everything that a run depends on. Equal parameters, equal run."""
+class SimulationParameters:
+    """All inputs of a run. Equal parameters give an identical run."""
 
     scenario: str
     nodes: int = 100
     seed: int = 7
     items: int = 50
-    """Words that are published and measured."""
+    """Number of items published and measured."""
     warm: int = 50
-    """Words that are published before, so that the tree has grown."""
+    """Number of warm-up items published first, to build the broadcast tree."""
     interval_ms: int = 200
-    """From one word to the next, on average."""
+    """Mean interval between items."""
     streams: int = 200
-    """Members that publish at all, at most: each costs every node the memory of a head."""
+    """Maximum number of publishing members; each costs every node the memory of one head."""
     latency_ms: float = 50.0
-    """One-way delay between two regions that are neither near nor far."""
+    """One-way latency between two regions at medium distance."""
     loss: float = 0.001
-    """Share of packets that are lost and sent again."""
+    """Share of packets that are lost and retransmitted."""
     bandwidth_mbit: float = 20.0
-    """Upstream of each node; 0 for no limit."""
+    """Upload bandwidth of each node; 0 means unlimited."""
     commit_ms: float = 4.0
     skew_ms: int = 1_000
-    """Clocks are wrong by at most so much."""
+    """Maximum clock skew."""
     share: float = 0.0
-    """Of the nodes: those that crash, lie, come and go, or cannot be called."""
+    """Share of nodes that crash, are Byzantine, churn or are unreachable, depending on the scenario."""
     minutes: float = 1.0
-    """How long a cut, the coming and going, or the measuring lasts."""
+    """Duration of the partition, the churn cycle or the measurement."""
     weeks: int = 52
-    """How long a co-op lives (year)."""
+    """Simulated lifetime of the co-op (`year` scenario)."""
     held: int = 1_000
-    """Heads that both hold before they meet again (reconnect)."""
+    """Number of heads that both nodes store beforehand (`reconnect` scenario)."""
     heads_per_day: float = 24.0
-    """New heads of each member (cost)."""
+    """Publishing rate per member (`cost` scenario)."""
     members: int = 0
-    """For so many members the cost is asked; 0: as many as nodes."""
+    """Number of members to estimate the cost for; 0 means the number of nodes."""
     kinds: str = ""
-    """Which liars there are; empty: all kinds."""
+    """Comma-separated kinds of Byzantine node; empty means all that need no collusion."""
     lazy: bool = True
-    """False: names are neither told nor fetched. It shows what they are good for."""
+    """Whether Plumtree's lazy push is enabled. Disable it to see its effect."""
 
 
 _BOUNDS: dict[str, tuple[float, float]] = {
@@ -78,22 +75,22 @@ _BOUNDS: dict[str, tuple[float, float]] = {
 }
 
 
-def check(asked: Parameters) -> None:
-    """Refuse what cannot be. Raises ImpossibleError."""
-    for one in fields(asked):
-        bounds = _BOUNDS.get(one.name)
-        value = getattr(asked, one.name)
+def validate_parameters(params: SimulationParameters) -> None:
+    """Raise InvalidSimulationError if a parameter is out of range."""
+    for field in fields(params):
+        bounds = _BOUNDS.get(field.name)
+        value = getattr(params, field.name)
         if bounds is not None and not bounds[0] <= value <= bounds[1]:
-            name = one.name.replace("_", " ")
-            raise ImpossibleError(
+            name = field.name.replace("_", " ")
+            raise InvalidSimulationError(
                 f"The number for '{name}' must be from {bounds[0]:,} to {bounds[1]:,}, not {value:,}."
             )
 
 
-def with_overrides(asked: Parameters, given: Mapping[str, object]) -> Parameters:
-    """Return *asked* with what a person has *given* (None: not given), checked."""
-    values = {one.name: getattr(asked, one.name) for one in fields(asked)}
-    values |= {name: value for name, value in given.items() if value is not None}
-    made = Parameters(**values)
-    check(made)
-    return made
+def apply_overrides(params: SimulationParameters, overrides: Mapping[str, object]) -> SimulationParameters:
+    """Return *params* with the non-None *overrides* applied and validated."""
+    values = {field.name: getattr(params, field.name) for field in fields(params)}
+    values |= {name: value for name, value in overrides.items() if value is not None}
+    result = SimulationParameters(**values)
+    validate_parameters(result)
+    return result

@@ -1,7 +1,6 @@
-"""Virtual time: what happens next, and when.
+"""A discrete-event scheduler with virtual time in integer microseconds.
 
-Never asks the machine for the time. The thing to understand: events of one moment happen in the order in which they
-were asked for, so a run depends on nothing but the seed. Times are whole microseconds since the beginning.
+Simultaneous events run in the order in which they were scheduled, so a run depends only on its seed.
 """
 
 from __future__ import annotations
@@ -10,63 +9,63 @@ from collections.abc import Callable
 from heapq import heappop, heappush
 from typing import Any
 
-Action = Callable[[Any], None]
+EventCallback = Callable[[Any], None]
 MS = 1_000
 SECOND = 1_000_000
-STANDSTILL_EVENTS = 200_000
-"""So many events never fall into one microsecond, unless each brings the next."""
+LIVELOCK_EVENTS = 200_000
+"""This many events within one microsecond indicate a livelock."""
 
 
-class StandstillError(RuntimeError):
-    """Time does not go on: something wants to be woken at once, again and again."""
+class LivelockError(RuntimeError):
+    """Virtual time cannot advance because events keep scheduling themselves immediately."""
 
 
-class Scheduler:
-    """The queue of everything that is still to happen."""
+class EventScheduler:
+    """A priority queue of future events."""
 
     def __init__(self) -> None:
         self.now_us = 0
-        self.done = 0
-        """How many events have happened."""
-        self._number = 0
-        self._queue: list[tuple[int, int, Action, Any]] = []
+        self.event_count = 0
+        """Number of events processed."""
+        self._sequence = 0
+        self._queue: list[tuple[int, int, EventCallback, Any]] = []
 
     @property
     def now_ms(self) -> int:
         """Virtual time in milliseconds."""
         return self.now_us // MS
 
-    def at(self, time_us: int, action: Action, argument: Any = None) -> None:
-        """Do *action(argument)* at *time_us*, or now if that has passed."""
-        self._number += 1
-        heappush(self._queue, (max(time_us, self.now_us), self._number, action, argument))
+    def call_at(self, time_us: int, action: EventCallback, argument: Any = None) -> None:
+        """Schedule *action(argument)* at *time_us*, or now if that time has passed."""
+        self._sequence += 1
+        heappush(self._queue, (max(time_us, self.now_us), self._sequence, action, argument))
 
-    def after(self, delay_us: int, action: Action, argument: Any = None) -> None:
-        """Do *action(argument)* in *delay_us*."""
-        self._number += 1
-        heappush(self._queue, (self.now_us + delay_us, self._number, action, argument))
+    def call_later(self, delay_us: int, action: EventCallback, argument: Any = None) -> None:
+        """Schedule *action(argument)* after *delay_us*."""
+        self._sequence += 1
+        heappush(self._queue, (self.now_us + delay_us, self._sequence, action, argument))
 
     def run_until(self, time_us: int) -> None:
-        """Let everything happen that is due up to *time_us*, and set the time to that. Raises StandstillError."""
+        """Process all events up to *time_us* and advance the clock to it. Raises LivelockError."""
         queue = self._queue
-        done = 0
-        looked_us = -1
+        processed = 0
+        last_check_us = -1
         while queue and queue[0][0] <= time_us:
             self.now_us, _, action, argument = heappop(queue)
-            done += 1
+            processed += 1
             action(argument)
-            if done % STANDSTILL_EVENTS == 0:
-                if self.now_us == looked_us:
-                    raise StandstillError(f"Time stands still at {self.now_us / SECOND:.3f} s: a node is always due.")
-                looked_us = self.now_us
-        self.done += done
+            if processed % LIVELOCK_EVENTS == 0:
+                if self.now_us == last_check_us:
+                    raise LivelockError(f"Time stands still at {self.now_us / SECOND:.3f} s: a node is always due.")
+                last_check_us = self.now_us
+        self.event_count += processed
         self.now_us = max(self.now_us, time_us)
 
-    def run_while(self, waiting: Callable[[], bool], until_us: int, step_us: int) -> None:
-        """Go on in steps of *step_us* while *waiting()*, at most to *until_us*."""
-        while self.now_us < until_us and waiting():
+    def run_while(self, condition: Callable[[], bool], until_us: int, step_us: int) -> None:
+        """Advance in steps of *step_us* while *condition()* is true, up to *until_us*."""
+        while self.now_us < until_us and condition():
             self.run_until(min(until_us, self.now_us + step_us))
 
-    def waiting(self) -> int:
-        """Return how many events are still to happen."""
+    def count_pending(self) -> int:
+        """Return the number of queued events."""
         return len(self._queue)

@@ -1,4 +1,4 @@
-"""A browser for the tests of this folder: the Chromium of the machine, never one that a package brings."""
+"""Playwright fixtures. They use the system's Chromium, never a bundled one."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from playwright.async_api import Browser, Page, async_playwright
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
-QUIET = (
+OFFLINE_FLAGS = (
     "--disable-gpu",
     "--disable-quic",
     "--no-first-run",
@@ -17,9 +17,9 @@ QUIET = (
     "--disable-component-update",
     "--disable-sync",
 )
-"""It asks nobody for updates."""
-PLAIN_NAME = "shop.test"
-"""A name that leads to this machine, and that a browser trusts no more than any other without https."""
+"""Flags that disable updates and other background traffic."""
+INSECURE_HOST = "shop.test"
+"""A host name that resolves to this machine but, unlike localhost, is not a secure context."""
 
 
 @pytest.fixture
@@ -27,15 +27,15 @@ async def browser() -> AsyncIterator[Browser]:
     if CHROMIUM is None:
         pytest.skip("these tests need a browser: install Chromium (Debian: apt install chromium)")
     async with async_playwright() as playwright:
-        arguments = [*QUIET, f"--host-resolver-rules=MAP {PLAIN_NAME} 127.0.0.1"]
-        opened = await playwright.chromium.launch(executable_path=CHROMIUM, args=arguments)
-        yield opened
-        await opened.close()
+        arguments = [*OFFLINE_FLAGS, f"--host-resolver-rules=MAP {INSECURE_HOST} 127.0.0.1"]
+        chromium = await playwright.chromium.launch(executable_path=CHROMIUM, args=arguments)
+        yield chromium
+        await chromium.close()
 
 
 @pytest.fixture
 async def page(browser: Browser) -> Page:
-    """An empty page. Errors in it are errors of the test."""
-    made = await browser.new_page(viewport={"width": 900, "height": 1000})
-    made.set_default_timeout(15_000)
-    return made
+    """A blank page with a 15 s default timeout."""
+    tab = await browser.new_page(viewport={"width": 900, "height": 1000})
+    tab.set_default_timeout(15_000)
+    return tab

@@ -1,7 +1,6 @@
-"""The pages as people use them: a buyer who compares, a member who keeps the stock and votes; and who needs a screen
-reader or a keyboard.
+"""End-to-end tests of the shop and admin pages, including accessibility.
 
-Screenshots of every page are left in build/pages, on a phone and on a desk, light and dark.
+Screenshots of every page (phone, desktop and dark mode) are saved in build/pages.
 """
 
 from __future__ import annotations
@@ -18,122 +17,127 @@ from typing import Any
 import pytest
 from playwright.async_api import Browser, Page, ViewportSize, expect
 
-from coopnode import desk
-from coopnode.feeds import operations
-from coopnode.feeds.run import Cause
-from coopnode.server import sessions
-from coopnode.speech import LANGUAGES
-from coopnode.storefronts import fronts
-from protocol import records
-from protocol.records import PROFILE, PROFILE_KEY
-from tests.node.server import test_paper_pages
-from tests.node.server.coops import Coop, Running, listing, running, stock, until
-from tests.node.server.test_own_pages import until_open
+from coopnode.common.i18n import LANGUAGES
+from coopnode.governance import operations as governance_operations
+from coopnode.inventory.feeds import operations as feed_operations
+from coopnode.inventory.feeds.run_log import FeedTrigger
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
+from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.web.middleware import sessions
+from tests.unit.web.admin import test_invoices
+from tests.unit.web.admin.test_admin_pages import wait_until_poll_opens
+from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
-PICTURES = Path(__file__).resolve().parents[2] / "build" / "pages"
-SIZES: dict[str, tuple[ViewportSize, Any]] = {
+SCREENSHOT_DIR = Path(__file__).resolve().parents[2] / "build" / "pages"
+VIEWPORTS: dict[str, tuple[ViewportSize, Any]] = {
     "phone": ({"width": 390, "height": 844}, "light"),
     "desk": ({"width": 1200, "height": 900}, "light"),
     "dark": ({"width": 1200, "height": 900}, "dark"),
 }
-MOST_BYTES = 100_000
-"""What a page may weigh with everything that it loads, before compression."""
+MAX_PAGE_BYTES = 100_000
+"""Maximum uncompressed size of a page with all its resources."""
 
 
-LOADED = """['navigation', 'resource'].flatMap((kind) => performance.getEntriesByType(kind))
+LOADED_RESOURCES_JS = """['navigation', 'resource'].flatMap((kind) => performance.getEntriesByType(kind))
     .map((one) => [one.name, one.decodedBodySize])"""
 
 
-def profile(name: str, text: str, latitude: int) -> tuple[str, bytes, bytes]:
-    said = {"name": name, "text": text, "phone": "+41 41 000 00 00", "address": "Mill Lane 1"}
+def profile_record(name: str, text: str, latitude: int) -> tuple[str, bytes, bytes]:
+    fields = {"name": name, "text": text, "phone": "+41 41 000 00 00", "address": "Mill Lane 1"}
     place = {"lat_e7": latitude, "lon_e7": 83_000_000}
-    return PROFILE, PROFILE_KEY, records.write(PROFILE, PROFILE_KEY, {**said, "place": place})
+    return PROFILE, PROFILE_KEY, records.encode_record(PROFILE, PROFILE_KEY, {**fields, "place": place})
 
 
 @pytest.fixture
 def coop(tmp_path: Path) -> Any:
-    """Two shops that sell the same lamp, and one of them more."""
-    made = Coop(tmp_path)
-    anna, bert = made.found("Anna's Lamps", "Bert's Household", coop="Northside")
+    """Two shops that sell the same lamp; one also sells other products."""
+    local_coop = LocalCoop(tmp_path)
+    anna, bert = local_coop.create("Anna's Lamps", "Bert's Household", coop="Northside")
     now = time.time_ns() // 1_000_000
     lamp = {"gtin": "2050000000010", "currency": "EUR", "category": ["Electrical", "Lamps"], "brand": "Lumora"}
-    anna.put(
+    anna.publish_records(
         [
-            listing("lamp", "LED lamp E27, 4 W", price_minor=578, text="Warm light.", **lamp),
-            stock("lamp", said_ms=now, quantity_milli=57_000),
-            listing("rye", "Rye flour", price_minor=310, currency="EUR", unit="KGM", pack_milli=2_500, tax_bp=700),
-            *(listing(f"cable{one}", f"Cable, {one} m", price_minor=one * 90, currency="EUR") for one in range(1, 25)),
-            profile("Anna's Lamps", "Light for every room.", 470_000_000),
+            listing_record("lamp", "LED lamp E27, 4 W", price_minor=578, text="Warm light.", **lamp),
+            stock_record("lamp", said_ms=now, quantity_milli=57_000),
+            listing_record(
+                "rye", "Rye flour", price_minor=310, currency="EUR", unit="KGM", pack_milli=2_500, tax_bp=700
+            ),
+            *(
+                listing_record(f"cable{length_m}", f"Cable, {length_m} m", price_minor=length_m * 90, currency="EUR")
+                for length_m in range(1, 25)
+            ),
+            profile_record("Anna's Lamps", "Light for every room.", 470_000_000),
         ]
     )
-    bert.put(
+    bert.publish_records(
         [
-            listing("4711", "Lumora LED E27 4W", price_minor=499, **lamp),
-            stock("4711", said_ms=now, quantity_milli=0),
-            profile("Bert's Household", "Everything for the house.", 470_300_000),
+            listing_record("4711", "Lumora LED E27 4W", price_minor=499, **lamp),
+            stock_record("4711", said_ms=now, quantity_milli=0),
+            profile_record("Bert's Household", "Everything for the house.", 470_300_000),
         ]
     )
-    made.meet()
-    yield made
-    made.close()
+    local_coop.sync()
+    yield local_coop
+    local_coop.close()
 
 
 @pytest.fixture
-async def shop(coop: Coop) -> AsyncIterator[Running]:
-    async with running(coop.shops[0]) as node:
+async def shop(coop: LocalCoop) -> AsyncIterator[RunningNode]:
+    async with running_node(coop.shops[0]) as node:
         yield node
 
 
 @pytest.fixture
-async def both(coop: Coop, shop: Running) -> AsyncIterator[Running]:
-    """The other shop's node, linked with the first: the two together decide."""
-    async with running(coop.shops[1]) as other:
+async def peer_node(coop: LocalCoop, shop: RunningNode) -> AsyncIterator[RunningNode]:
+    """The other shop's node, connected to the first. Consensus needs both."""
+    async with running_node(coop.shops[1]) as other:
         await other.node.write(
-            lambda tables: tables.peers.add_address(shop.url, shop.node.core.member_id, "invitation")
+            lambda tables: tables.peers.add_address(shop.url, shop.node.context.member_id, "invitation")
         )
         assert other.node._dialer is not None
         other.node._dialer.wake()
-        await until(lambda: shop.node.core.member_id in other.node.linked())
+        await wait_until(lambda: shop.node.context.member_id in other.node.get_connections())
         yield other
 
 
-async def feeding(shop: Running, file: Path) -> None:
-    """Give the shop a feed that has read something and asks now."""
-    await shop.perform(operations.add, name="till", address=str(file))
+async def add_feed(shop: RunningNode, file: Path) -> None:
+    """Add a feed that has run once and now awaits review."""
+    await shop.perform(feed_operations.add_feed, name="till", address=str(file))
     for count in (9, 1):
-        rows = "".join(f"n{one},Nail {one},0.10\n" for one in range(count))
+        rows = "".join(f"n{index},Nail {index},0.10\n" for index in range(count))
         await asyncio.to_thread(file.write_text, f"sku,title,price\n{rows}", "utf-8")
-        await shop.node.feeds.run("till", Cause.HAND)
+        await shop.node.feeds.run("till", FeedTrigger.MANUAL)
 
 
-async def log_in(page: Page, shop: Running) -> None:
-    link = await shop.node.write(sessions.new_link, shop.node.core.world)
+async def log_in(page: Page, shop: RunningNode) -> None:
+    link = await shop.node.write(sessions.create_login_token, shop.node.context.env)
     await page.goto(f"{shop.url}/login/{link}")
     await page.get_by_role("button", name="Log in with this browser").click()
     await expect(page.get_by_role("heading", name="Anna's Lamps")).to_be_visible()
 
 
-async def test_a_buyer_finds_compares_and_checks(page: Page, shop: Running) -> None:
-    asked: list[str] = []
-    page.on("request", lambda request: asked.append(request.url))
+async def test_buyer_searches_compares_and_verifies(page: Page, shop: RunningNode) -> None:
+    requested_urls: list[str] = []
+    page.on("request", lambda request: requested_urls.append(request.url))
     await page.goto(shop.url)
     await page.get_by_role("searchbox").fill("led lamp")
     await page.keyboard.press("Enter")
     await page.get_by_role("link", name=re.compile("LED")).first.click()
     rows = page.get_by_role("row").filter(has=page.get_by_role("rowheader"))
     await expect(rows).to_have_count(2)
-    await expect(rows.first).to_contain_text("57 in stock")  # what can be had comes first, though it costs more
+    await expect(rows.first).to_contain_text("57 in stock")  # the offer in stock comes first although it costs more
     await expect(rows.last).to_contain_text("sold out")
     await page.get_by_role("link", name="See the offer of Anna's Lamps").click()
     await expect(page.get_by_role("heading", name="Others who sell it")).to_be_visible()
     await expect(page.get_by_text("+41 41 000 00 00")).to_be_visible()
     await page.get_by_role("link", name="Check this offer").click()
     await expect(page.locator("#verdict")).to_contain_text("is it the right co-op?")
-    assert {url.split("/", 3)[2] for url in asked if not url.startswith("data:")} == {shop.url.split("//")[1]}
+    assert {url.split("/", 3)[2] for url in requested_urls if not url.startswith("data:")} == {shop.url.split("//")[1]}
 
 
-async def test_a_search_is_narrowed_by_links_alone(browser: Browser, shop: Running) -> None:
-    context = await browser.new_context(java_script_enabled=False, viewport=SIZES["phone"][0])
+async def test_search_filters_work_without_javascript(browser: Browser, shop: RunningNode) -> None:
+    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
     page = await context.new_page()
     await page.goto(f"{shop.url}/?q=cable")
     await page.get_by_text("Narrow the search").click()
@@ -148,8 +152,8 @@ async def test_a_search_is_narrowed_by_links_alone(browser: Browser, shop: Runni
 
 
 @pytest.mark.parametrize("scripted", [True, False])
-async def test_a_member_changes_the_stock_and_others_see_it(
-    browser: Browser, shop: Running, both: Running, scripted: bool
+async def test_stock_change_is_visible_on_other_nodes(
+    browser: Browser, shop: RunningNode, peer_node: RunningNode, scripted: bool
 ) -> None:
     context = await browser.new_context(java_script_enabled=scripted)
     page = await context.new_page()
@@ -163,8 +167,8 @@ async def test_a_member_changes_the_stock_and_others_see_it(
     await field.fill("3")
     await field.press("Enter")
     await expect(page.get_by_role("status").first).to_contain_text("Saved.")
-    me = shop.node.core.member_id.hex()
-    await page.goto(f"{both.url}/listing/{me}/lamp")
+    me = shop.node.context.member_id.hex()
+    await page.goto(f"{peer_node.url}/listing/{me}/lamp")
     for _ in range(100):
         if await page.get_by_text("3 in stock").count():
             break
@@ -174,7 +178,7 @@ async def test_a_member_changes_the_stock_and_others_see_it(
     await context.close()
 
 
-async def test_a_member_votes_on_the_page(page: Page, shop: Running, both: Running) -> None:
+async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_node: RunningNode) -> None:
     await log_in(page, shop)
     await page.get_by_role("link", name="Propose something").click()
     await page.get_by_label("What do you propose?").fill("A stand at the fair?")
@@ -182,8 +186,8 @@ async def test_a_member_votes_on_the_page(page: Page, shop: Running, both: Runni
     await expect(page.get_by_role("heading", level=1)).to_have_text("A stand at the fair?")
     await expect(page.get_by_text("Proposed. The other members see it now.")).to_be_visible()
 
-    poll = await shop.perform(desk.votes.propose, title="A van?", window_ms=3_600_000)
-    await until_open(shop, f"/votes/{poll['id']}")
+    poll = await shop.perform(governance_operations.create_proposal, title="A van?", window_ms=3_600_000)
+    await wait_until_poll_opens(shop, f"/votes/{poll['id']}")
     await page.get_by_role("link", name="My shop").click()
     await page.get_by_role("link", name="Vote on “A van?”").click()
     await page.get_by_label("Yes").check()
@@ -193,20 +197,24 @@ async def test_a_member_votes_on_the_page(page: Page, shop: Running, both: Runni
     await expect(page.get_by_text("We need one")).to_be_visible()
 
 
-async def pages_of(shop: Running) -> dict[str, str]:
-    """Return every kind of page by a name."""
-    me = shop.node.core.member_id.hex()
+async def all_page_paths(shop: RunningNode) -> dict[str, str]:
+    """Return one path for each kind of page, keyed by screenshot name."""
+    me = shop.node.context.member_id.hex()
     poll = await shop.perform(
-        desk.votes.propose, title="Where to meet?", options=["Mill", "Shop"], method="ranked", window_ms=3_600_000
+        governance_operations.create_proposal,
+        title="Where to meet?",
+        options=["Mill", "Shop"],
+        method="ranked",
+        window_ms=3_600_000,
     )
-    await until_open(shop, f"/votes/{poll['id']}")
-    front = await shop.perform(fronts.set_one, name="Anna's Corner", text="Light for every room.")
-    answer = await shop.get("/?q=lamp")
-    product = re.search("/product/[0-9]+", answer.text)
+    await wait_until_poll_opens(shop, f"/votes/{poll['id']}")
+    front = await shop.perform(storefront_operations.set_storefront, name="Anna's Corner", text="Light for every room.")
+    response = await shop.get("/?q=lamp")
+    product = re.search("/product/[0-9]+", response.text)
     assert product is not None
-    order = await test_paper_pages.sold(shop)
-    await test_paper_pages.do(shop, order, "bill")
-    invoice = await test_paper_pages.number_of(shop, order, "invoice")
+    order = await test_invoices.create_order(shop)
+    await test_invoices.apply_order_action(shop, order, "bill")
+    invoice = await test_invoices.latest_document_number(shop, order, "invoice")
     return {
         "front": "/",
         "search": "/?q=cable&why=1",
@@ -257,50 +265,49 @@ async def pages_of(shop: Running) -> dict[str, str]:
     }
 
 
-async def violations(page: Page) -> list[str]:
-    """Return what axe-core finds on a page that keeps somebody from using it."""
+async def accessibility_violations(page: Page) -> list[str]:
+    """Return the axe-core violations of moderate or higher impact."""
     axe = (resources.files("axe_playwright_python") / "axe.min.js").read_text("utf-8")
     await page.evaluate(f"{axe}; 0")
-    judged = await page.evaluate("axe.run({resultTypes: ['violations']})")
-    assert len(judged["passes"]) > 10, "it has looked"
+    results = await page.evaluate("axe.run({resultTypes: ['violations']})")
+    assert len(results["passes"]) > 10, "it has looked"
     return [
-        f"{one['id']}: {node['target']} {node.get('failureSummary', '')[:200]}"
-        for one in judged["violations"]
-        if one["impact"] in ("serious", "critical", "moderate")
-        for node in one["nodes"][:3]
+        f"{violation['id']}: {node['target']} {node.get('failureSummary', '')[:200]}"
+        for violation in results["violations"]
+        if violation["impact"] in ("serious", "critical", "moderate")
+        for node in violation["nodes"][:3]
     ]
 
 
-@pytest.mark.parametrize("size", SIZES)
-async def test_every_page_is_light_reachable_and_asks_nobody_else(
-    browser: Browser, shop: Running, both: Running, size: str, tmp_path: Path
+@pytest.mark.parametrize("size", VIEWPORTS)
+async def test_every_page_is_small_accessible_and_self_contained(
+    browser: Browser, shop: RunningNode, peer_node: RunningNode, size: str, tmp_path: Path
 ) -> None:
-    """axe-core finds nothing serious; every page fits, weighs little, and loads from its own node alone."""
-    PICTURES.mkdir(parents=True, exist_ok=True)
-    found: list[str] = []
-    viewport, scheme = SIZES[size]
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+    problems: list[str] = []
+    viewport, scheme = VIEWPORTS[size]
     context = await browser.new_context(viewport=viewport, color_scheme=scheme)
     page = await context.new_page()
     await log_in(page, shop)
-    await feeding(shop, tmp_path / "stock.csv")
-    for name, path in (await pages_of(shop)).items():
+    await add_feed(shop, tmp_path / "stock.csv")
+    for name, path in (await all_page_paths(shop)).items():
         await page.goto(shop.url + path)
-        await page.screenshot(path=PICTURES / f"{name}-{size}.png", full_page=True)
-        loaded = await page.evaluate(LOADED)
+        await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{size}.png", full_page=True)
+        loaded = await page.evaluate(LOADED_RESOURCES_JS)
         assert all(url.startswith(shop.url) for url, _ in loaded), name
-        assert 0 < sum(weight for _, weight in loaded) < MOST_BYTES, name
+        assert 0 < sum(weight for _, weight in loaded) < MAX_PAGE_BYTES, name
         if await page.evaluate("document.documentElement.scrollWidth > innerWidth"):
-            found.append(f"{name}: wider than the screen")
+            problems.append(f"{name}: wider than the screen")
         if size == "desk":
-            continue  # light as on the phone, wide as in the dark
-        found += [f"{name}: {one}" for one in await violations(page)]
+            continue  # the phone covers the light scheme and dark mode covers this width
+        problems += [f"{name}: {violation}" for violation in await accessibility_violations(page)]
     await context.close()
-    assert not found, "\n".join(found)
+    assert not problems, "\n".join(problems)
 
 
 @pytest.mark.parametrize(("scripted", "says"), [(True, r"\d\d:\d\d$"), (False, " UTC$")])
-async def test_moments_are_in_the_reader_s_own_time_zone(
-    browser: Browser, shop: Running, scripted: bool, says: str
+async def test_timestamps_use_the_browser_time_zone(
+    browser: Browser, shop: RunningNode, scripted: bool, says: str
 ) -> None:
     context = await browser.new_context(java_script_enabled=scripted, timezone_id="Pacific/Kiritimati")
     page = await context.new_page()
@@ -308,32 +315,32 @@ async def test_moments_are_in_the_reader_s_own_time_zone(
     moment = page.locator("time").first
     await expect(moment).to_have_text(re.compile(says))
     if scripted:
-        said = datetime.fromisoformat(str(await moment.get_attribute("datetime"))) + timedelta(hours=14)
-        await expect(moment).to_have_text(re.compile(rf"^{said.day} \w+ {said:%Y, %H:%M}$"))
+        local_time = datetime.fromisoformat(str(await moment.get_attribute("datetime"))) + timedelta(hours=14)
+        await expect(moment).to_have_text(re.compile(rf"^{local_time.day} \w+ {local_time:%Y, %H:%M}$"))
         assert str(await moment.get_attribute("title")).endswith(" UTC")
     await context.close()
 
 
-async def test_a_buyer_s_position_goes_into_the_search_and_nowhere_else(browser: Browser, shop: Running) -> None:
-    await until(lambda: len(shop.node.follower.places) == 2)
+async def test_buyer_location_is_sent_only_with_the_search(browser: Browser, shop: RunningNode) -> None:
+    await wait_until(lambda: len(shop.node.indexer.locations) == 2)
     context = await browser.new_context(
         geolocation={"latitude": 47.0299999, "longitude": 8.3}, permissions=["geolocation"]
     )
     page = await context.new_page()
-    asked: list[str] = []
-    page.on("request", lambda request: asked.append(request.url))
+    requested_urls: list[str] = []
+    page.on("request", lambda request: requested_urls.append(request.url))
     await page.goto(f"{shop.url}/?q=lamp")
     await page.get_by_text("Near me").click()
-    assert not any("near=" in url for url in asked), "not before it is pressed"
+    assert not any("near=" in url for url in requested_urls), "not before it is pressed"
     await page.get_by_role("button", name="Use my position").click()
     await expect(page.get_by_role("link", name="near you ×")).to_be_visible()
     assert "near=47.030%2C+8.300" in page.url
-    assert all(url.startswith(shop.url) for url in asked)
+    assert all(url.startswith(shop.url) for url in requested_urls)
     await context.close()
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-async def test_a_visitor_chooses_a_language(page: Page, shop: Running, language: str) -> None:
+async def test_visitor_switches_language(page: Page, shop: RunningNode, language: str) -> None:
     await page.goto(f"{shop.url}/members")
     await page.get_by_role("link", name=LANGUAGES[language]).click()
     await expect(page.locator("html")).to_have_attribute("lang", language)

@@ -1,4 +1,4 @@
-"""Fixtures of the end-to-end tests: shops that are stopped whatever happens."""
+"""End-to-end fixtures. Every node they start is killed on teardown."""
 
 from __future__ import annotations
 
@@ -7,19 +7,19 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.proxy import Network
-from tests.e2e.shops import Shop, start_all
+from tests.e2e.fault_proxy import ProxyNetwork
+from tests.e2e.shop_process import ShopProcess, start_all
 
-Open = Callable[..., list[Shop]]
+ShopFactory = Callable[..., list[ShopProcess]]
 
 
 @pytest.fixture
-def open_shop(tmp_path: Path) -> Iterator[Callable[[str], Shop]]:
-    """Set up and start shops by name; at the end none of them runs any more."""
-    shops: list[Shop] = []
+def start_shop(tmp_path: Path) -> Iterator[Callable[[str], ShopProcess]]:
+    """Return a factory that initializes and starts a node by name."""
+    shops: list[ShopProcess] = []
 
-    def make(name: str) -> Shop:
-        shop = Shop.new(tmp_path, name)
+    def make(name: str) -> ShopProcess:
+        shop = ShopProcess.init_with_cli(tmp_path, name)
         shops.append(shop)
         return shop.start()
 
@@ -29,42 +29,42 @@ def open_shop(tmp_path: Path) -> Iterator[Callable[[str], Shop]]:
 
 
 @pytest.fixture
-def network() -> Iterator[Network]:
-    with Network() as opened:
-        yield opened
+def network() -> Iterator[ProxyNetwork]:
+    with ProxyNetwork() as proxy_network:
+        yield proxy_network
 
 
 @pytest.fixture
-def open_behind(network: Network, tmp_path: Path) -> Iterator[Open]:
-    """Set up and start shops that the others reach through the network only; *hidden* ones nobody can call."""
-    shops: list[Shop] = []
+def start_proxied_shops(network: ProxyNetwork, tmp_path: Path) -> Iterator[ShopFactory]:
+    """Return a factory for nodes that are reachable only through a proxy. `hidden` nodes accept no peers."""
+    shops: list[ShopProcess] = []
 
-    def make(*names: str, hidden: tuple[str, ...] = ()) -> list[Shop]:
-        made = [
-            Shop.quick(tmp_path, name, host="0.0.0.0")  # says of itself that it has no address
+    def make(*names: str, hidden: tuple[str, ...] = ()) -> list[ShopProcess]:
+        new_shops = [
+            ShopProcess.create(tmp_path, name, host="0.0.0.0")  # Advertises no address.
             if name in hidden
-            else Shop.quick(tmp_path, name)
+            else ShopProcess.create(tmp_path, name)
             for name in names
         ]
-        shops.extend(made)
-        for shop in made:
+        shops.extend(new_shops)
+        for shop in new_shops:
             if shop.home.name not in hidden:
-                url = network.add(shop.home.name, lambda shop=shop: where(shop))  # type: ignore[misc]
+                url = network.add_proxy(shop.home.name, lambda shop=shop: get_listen_address(shop))  # type: ignore[misc]
                 config = shop.home / "config.toml"
                 config.write_text(config.read_text().replace('public_url = ""', f'public_url = "{url}"'))
-        start_all(made)
-        for shop in made:
+        start_all(new_shops)
+        for shop in new_shops:
             assert shop.process is not None
-            network.runs_as(shop.home.name, shop.process.pid)
-        return made
+            network.register_pid(shop.home.name, shop.process.pid)
+        return new_shops
 
     yield make
     for shop in shops:
         shop.kill()
 
 
-def where(shop: Shop) -> tuple[str, int] | None:
-    """Where a shop listens now."""
+def get_listen_address(shop: ShopProcess) -> tuple[str, int] | None:
+    """Return the node's current host and port, or None if it is not running."""
     if shop.process is None:
         return None
     host, _, port = shop.url.removeprefix("http://").rpartition(":")

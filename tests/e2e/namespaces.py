@@ -1,8 +1,8 @@
-"""Real packets really lost: network namespaces joined by a bridge, with nftables rules at each door.
+"""Real packet loss, using bridged network namespaces with nftables input rules.
 
-Needs Linux, `ip`, `nft`, `unshare` and `nsenter`, and either root or a system that lets users make namespaces of
-their own. Nothing of it touches the machine's network, and all of it goes with the processes that hold it.
-The addresses look public: then nodes call each other by the rules that hold on the Internet.
+Requires Linux, `ip`, `nft`, `unshare` and `nsenter`, and either root or unprivileged user namespaces. The host network
+is not touched, and each namespace disappears with the process that holds it. The addresses look public so that nodes
+apply their rules for Internet peers.
 """
 
 from __future__ import annotations
@@ -13,18 +13,20 @@ import subprocess
 from functools import cache
 
 TOOLS = {"ip": "iproute2", "nft": "nftables", "unshare": "util-linux", "nsenter": "util-linux"}
-REFUSALS = ("Operation not permitted", "not supported", "Unknown device type", "No such file or directory")
-"""How a kernel says that it has not got something, or not for this user. All else that goes wrong is our mistake."""
+UNSUPPORTED_ERRORS = ("Operation not permitted", "not supported", "Unknown device type", "No such file or directory")
+"""Errors meaning that the kernel lacks a feature or denies it to this user. Any other error is a test bug."""
 
 
-class Holder:
-    """A process that does nothing but keep a network namespace."""
+class NetworkNamespace:
+    """A network namespace, kept alive by an idle process."""
 
-    def __init__(self, inside: Holder | None = None) -> None:
-        """Make a namespace, as the owner of *inside* where that is given: only it may join the two by a wire."""
-        own_users = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
-        command = ["unshare", "--net", *own_users] if inside is None else [*inside.enter, "unshare", "--net"]
-        # `cat` ends with the pipe to this process, however that ends; its echo says that the namespace is there.
+    def __init__(self, parent: NetworkNamespace | None = None) -> None:
+        """Create a namespace. It shares the user namespace of `parent`, if given, so that a veth pair can join them."""
+        user_options = [] if os.geteuid() == 0 else ["--user", "--map-root-user"]
+        command = (
+            ["unshare", "--net", *user_options] if parent is None else [*parent.command_prefix, "unshare", "--net"]
+        )
+        # `cat` exits when its pipe closes, however this process ends. Its echo signals that the namespace exists.
         self.process = subprocess.Popen([*command, "cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert self.process.stdin is not None
         assert self.process.stdout is not None
@@ -35,21 +37,23 @@ class Holder:
             raise PermissionError("this user may not make network namespaces")
 
     @property
-    def enter(self) -> list[str]:
-        """The words before a command that is to run in the namespace."""
-        own_users = [] if os.geteuid() == 0 else ["--user", "--preserve-credentials"]
-        return ["nsenter", "--target", str(self.process.pid), *own_users, "--net", "--"]
+    def command_prefix(self) -> list[str]:
+        """The prefix that runs a command in this namespace."""
+        user_options = [] if os.geteuid() == 0 else ["--user", "--preserve-credentials"]
+        return ["nsenter", "--target", str(self.process.pid), *user_options, "--net", "--"]
 
-    def run(self, *words: str) -> str:
-        """Run a command in the namespace; return what it prints."""
-        done = subprocess.run([*self.enter, *words], capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            kind = PermissionError if any(word in done.stderr for word in REFUSALS) else RuntimeError
-            raise kind(f"{' '.join(words)}: {done.stderr.strip()}")
-        return done.stdout
+    def run(self, *args: str) -> str:
+        """Run a command in the namespace and return its output."""
+        result = subprocess.run([*self.command_prefix, *args], capture_output=True, text=True, check=False)
+        if result.returncode != 0:
+            error_type = (
+                PermissionError if any(message in result.stderr for message in UNSUPPORTED_ERRORS) else RuntimeError
+            )
+            raise error_type(f"{' '.join(args)}: {result.stderr.strip()}")
+        return result.stdout
 
     def close(self) -> None:
-        """Let the namespace go once nobody is in it."""
+        """Release the namespace. It is destroyed when its last process exits."""
         self.process.kill()
         self.process.wait(10)
         for pipe in (self.process.stdin, self.process.stdout):
@@ -57,54 +61,54 @@ class Holder:
                 pipe.close()
 
 
-class Host(Holder):
-    """A machine on the bridge. Its rules look at what comes in."""
+class VirtualHost(NetworkNamespace):
+    """A host on the bridge, with rules that filter incoming packets."""
 
-    def __init__(self, street: Street, number: int) -> None:
-        super().__init__(street)
+    def __init__(self, bridge: VirtualBridge, number: int) -> None:
+        super().__init__(bridge)
         self.address = f"11.0.0.{number}"
         try:
-            self._join(street, number)
+            self._attach(bridge, number)
         except BaseException:
             self.close()
             raise
 
-    def _join(self, street: Street, number: int) -> None:
-        street.run("ip", "link", "add", f"host{number}", "type", "veth", "peer", "eth0", "netns", str(self.process.pid))
-        street.run("ip", "link", "set", f"host{number}", "master", "bridge", "up")
+    def _attach(self, bridge: VirtualBridge, number: int) -> None:
+        bridge.run("ip", "link", "add", f"host{number}", "type", "veth", "peer", "eth0", "netns", str(self.process.pid))
+        bridge.run("ip", "link", "set", f"host{number}", "master", "bridge", "up")
         self.run("ip", "address", "add", f"{self.address}/24", "dev", "eth0")
         self.run("ip", "link", "set", "eth0", "up")
         self.run("ip", "link", "set", "lo", "up")
         self.run("nft", "add table inet door; add chain inet door enter { type filter hook input priority 0; }")
 
-    def drop(self, *what: str) -> None:
-        """Throw away packets that come in and fit, counting them: `ip saddr 11.0.0.2`, or whatever nft can say."""
-        self.run("nft", f'add rule inet door enter iifname "eth0" {" ".join(what)} counter drop')
+    def drop(self, *expression: str) -> None:
+        """Drop and count incoming packets that match an nft expression, such as `ip saddr 11.0.0.2`."""
+        self.run("nft", f'add rule inet door enter iifname "eth0" {" ".join(expression)} counter drop')
 
     def drop_one_in(self, number: int) -> None:
-        """Throw away one in so many packets, by chance."""
+        """Drop one in `number` packets at random."""
         self.drop("numgen", "random", "mod", str(number), "<", "1")
 
-    def take_no_calls(self) -> None:
-        """Throw away every packet that begins a connection, as a router does to those from outside."""
+    def block_inbound_connections(self) -> None:
+        """Drop incoming SYN packets, as a NAT router does."""
         self.drop("tcp", "flags", "&", "(syn|ack)", "==", "syn")
 
-    def drop_nothing(self) -> None:
-        """Let everything in again."""
+    def clear_rules(self) -> None:
+        """Remove all drop rules."""
         self.run("nft", "flush chain inet door enter")
 
-    def dropped(self) -> int:
-        """How many packets the rules have thrown away since the last `drop_nothing`."""
+    def count_dropped(self) -> int:
+        """Return the number of packets dropped since the last `clear_rules`."""
         words = self.run("nft", "list", "chain", "inet", "door", "enter").split()
-        return sum(int(words[place + 1]) for place, word in enumerate(words) if word == "packets")
+        return sum(int(words[index + 1]) for index, word in enumerate(words) if word == "packets")
 
 
-class Street(Holder):
-    """A bridge in a namespace of its own, and the hosts on it."""
+class VirtualBridge(NetworkNamespace):
+    """A bridge in its own namespace, with the hosts attached to it."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.hosts: list[Host] = []
+        self.hosts: list[VirtualHost] = []
         try:
             self.run("ip", "link", "add", "bridge", "type", "bridge")
             self.run("ip", "link", "set", "bridge", "up")
@@ -112,31 +116,30 @@ class Street(Holder):
             self.close()
             raise
 
-    def build(self) -> Host:
-        """Add a host."""
-        self.hosts.append(Host(self, len(self.hosts) + 1))
+    def add_host(self) -> VirtualHost:
+        self.hosts.append(VirtualHost(self, len(self.hosts) + 1))
         return self.hosts[-1]
 
     def close(self) -> None:
-        """Take everything down."""
+        """Release all hosts and the bridge."""
         for host in getattr(self, "hosts", []):
             host.close()
         super().close()
 
 
 @cache
-def why_not() -> str | None:
-    """Return why there can be no namespaces here; None where there can. For pytest.skip."""
+def get_skip_reason() -> str | None:
+    """Return the reason why namespaces are unavailable, or None if they work."""
     for tool, package in TOOLS.items():
         if shutil.which(tool) is None:
             return f"network namespaces need '{tool}' of the package {package}"
     try:
-        street = Street()
+        bridge = VirtualBridge()
         try:
-            street.build().drop_one_in(20)
+            bridge.add_host().drop_one_in(20)
         finally:
-            street.close()
+            bridge.close()
     except PermissionError as error:
-        # No installing helps here: tests/conftest.py lets this pass even where everything is required.
+        # No package can fix this, so tests/conftest.py allows the skip even when all tools are required.
         return f"kernel: {error}"
     return None

@@ -1,4 +1,4 @@
-"""How tests run nginx in a folder of its own, around what examples/proxy says."""
+"""Run nginx in a temporary directory with the configuration from examples/proxy."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import os
 import shutil
 from pathlib import Path
 
-_MAIN = """\
+_MAIN_CONFIG = """\
 daemon off;
 {user}
 pid {folder}/nginx.pid;
@@ -24,14 +24,14 @@ http {{
 """
 
 
-def command(folder: Path) -> list[str] | None:
-    """Write the main file and return how to start nginx with it; None where there is no nginx.
+def prepare_command(folder: Path) -> list[str] | None:
+    """Write nginx.conf and return the command that starts nginx, or None if it is not installed.
 
-    It includes `coopnode.conf` of the same folder and logs to `log.txt`.
+    The configuration includes `coopnode.conf` from the same directory and logs to `log.txt`.
     """
     program = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
     if program is None:
         return None
-    main = folder / "nginx.conf"
-    main.write_text(_MAIN.format(folder=folder, user="user root;" if os.geteuid() == 0 else ""))
-    return [program, "-e", str(folder / "log.txt"), "-p", str(folder), "-c", str(main)]
+    main_config = folder / "nginx.conf"
+    main_config.write_text(_MAIN_CONFIG.format(folder=folder, user="user root;" if os.geteuid() == 0 else ""))
+    return [program, "-e", str(folder / "log.txt"), "-p", str(folder), "-c", str(main_config)]

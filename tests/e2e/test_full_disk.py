@@ -1,4 +1,4 @@
-"""A node whose disk takes nothing goes on answering, says so, and goes on writing by itself."""
+"""With a full disk, a node keeps serving reads, raises an alarm and resumes writing automatically."""
 
 from __future__ import annotations
 
@@ -6,17 +6,24 @@ from pathlib import Path
 
 import pytest
 
-from tests.trust.full import allow, empty, fill, forbid, play, small_disk
+from tests.faults.full_disk import (
+    block_writes,
+    fill_disk,
+    free_disk,
+    mount_tmpfs,
+    run_full_disk_scenario,
+    unblock_writes,
+)
 
 pytestmark = pytest.mark.on_file
 
 
-def test_a_node_that_can_write_nothing_answers_and_goes_on_by_itself(tmp_path: Path) -> None:
-    play(tmp_path, forbid, allow)
+def test_node_recovers_from_file_size_limit(tmp_path: Path) -> None:
+    run_full_disk_scenario(tmp_path, block_writes, unblock_writes)
 
 
-def test_a_node_on_a_full_disk_answers_and_goes_on_by_itself(tmp_path: Path) -> None:
-    with small_disk(tmp_path / "anna") as is_mounted:
+def test_node_recovers_from_full_disk(tmp_path: Path) -> None:
+    with mount_tmpfs(tmp_path / "anna") as is_mounted:
         if not is_mounted:
             pytest.skip("kernel: no small disk can be mounted here")
-        play(tmp_path, fill, empty, starts_again=True)
+        run_full_disk_scenario(tmp_path, fill_disk, free_disk, with_restart=True)

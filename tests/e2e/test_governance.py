@@ -1,4 +1,4 @@
-"""Eight members as processes decide together, while some of them die and others are cut off."""
+"""Governance across eight node processes, with crashes and a network partition."""
 
 from __future__ import annotations
 
@@ -6,113 +6,120 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.conftest import Open
-from tests.e2e.proxy import Network, Wall
-from tests.e2e.shops import Shop, found_quickly, state, until
+from tests.e2e.conftest import ShopFactory
+from tests.e2e.fault_proxy import PartitionMode, ProxyNetwork
+from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 
 
-def everywhere(shops: list[Shop], poll: str, *states: str) -> None:
+def wait_for_proposal_state(shops: list[ShopProcess], poll: str, *states: str) -> None:
     for shop in shops:
-        until(lambda shop=shop: state(shop, poll) in states, f"{states} at {shop.home.name}")  # type: ignore[misc]
+        wait_until(lambda shop=shop: get_proposal_state(shop, poll) in states, f"{states} at {shop.home.name}")  # type: ignore[misc]
 
 
-def put_to_vote(shop: Shop, shops: list[Shop], **wish: Any) -> str:
-    """Propose, and wait until all may vote."""
-    poll: str = shop.op("vote.propose", **{"title": "Shall we?", "window_ms": 4_000, **wish})["id"]
-    everywhere(shops, poll, "open")
+def open_proposal(shop: ShopProcess, shops: list[ShopProcess], **draft: Any) -> str:
+    """Submit a proposal and wait until it is open on all nodes."""
+    poll: str = shop.rpc("vote.propose", **{"title": "Shall we?", "window_ms": 4_000, **draft})["id"]
+    wait_for_proposal_state(shops, poll, "open")
     return poll
 
 
-def decide(shops: list[Shop], choice: Any = "yes", **wish: Any) -> str:
-    """Put something to the vote, have all vote the same, and wait until it is in force or waits for that."""
-    poll = put_to_vote(shops[0], shops, **wish)
+def pass_proposal(shops: list[ShopProcess], choice: Any = "yes", **draft: Any) -> str:
+    """Submit a proposal, have everyone cast the same ballot, and wait until it has passed."""
+    poll = open_proposal(shops[0], shops, **draft)
     for shop in shops:
-        shop.op("vote.cast", proposal=poll, choice=choice)
-    everywhere(shops, poll, "enacted", "carried")
+        shop.rpc("vote.cast", proposal=poll, choice=choice)
+    wait_for_proposal_state(shops, poll, "enacted", "carried")
     return poll
 
 
-def agree(shops: list[Shop]) -> dict[str, Any]:
-    """Wait until all nodes hold the same page and the same state, and return what they show."""
+def wait_for_same_state(shops: list[ShopProcess]) -> dict[str, Any]:
+    """Wait until all nodes have the same block and state, and return the `coop.show` result."""
 
-    def same() -> Any:
-        shown = [shop.op("coop.show") for shop in shops]
-        return len({(one["page"], one["state"]) for one in shown}) == 1 and shown[0]
+    def get_common_state() -> Any:
+        views = [shop.rpc("coop.show") for shop in shops]
+        return len({(view["page"], view["state"]) for view in views}) == 1 and views[0]
 
-    found: dict[str, Any] = until(same, "the same state on all nodes")
-    return found
+    coop: dict[str, Any] = wait_until(get_common_state, "the same state on all nodes")
+    return coop
 
 
-def test_members_govern_themselves_whoever_falls_away(network: Network, open_behind: Open) -> None:
-    shops = open_behind(*"abcdefgh")
-    found_quickly(shops)
-    agree(shops)
-    ids = {shop.home.name: shop.op("status")["member"] for shop in shops}
-    tellers = shops[0].op("coop.tellers")
+def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_proxied_shops: ShopFactory) -> None:
+    shops = start_proxied_shops(*"abcdefgh")
+    create_coop(shops)
+    wait_for_same_state(shops)
+    ids = {shop.home.name: shop.rpc("status")["member"] for shop in shops}
+    tellers = shops[0].rpc("coop.tellers")
     assert (len(tellers["tellers"]), tellers["needed"]["quorum"]) == (7, 5)
 
-    # The fee by median: eight say eight numbers, the lower one in the middle holds everywhere.
-    poll = put_to_vote(shops[0], shops, method="number", effect={"what": "number", "name": "fee_bp"})
+    # Median vote on the fee: with eight values, the lower median wins on every node.
+    poll = open_proposal(shops[0], shops, method="number", effect={"what": "number", "name": "fee_bp"})
     for fee_bp, shop in enumerate(shops, 1):
-        shop.op("vote.cast", proposal=poll, choice=10 * fee_bp)
-    everywhere(shops, poll, "enacted")
-    assert agree(shops)["policy"]["fee_bp"] == 40
+        shop.rpc("vote.cast", proposal=poll, choice=10 * fee_bp)
+    wait_for_proposal_state(shops, poll, "enacted")
+    assert wait_for_same_state(shops)["policy"]["fee_bp"] == 40
 
-    # Expulsions wait from now on, so that there is time to appeal.
+    # Delay expulsions to leave time for an appeal.
     rule = [0, 1_000, 0, 7_500, 15_000]
-    decide(shops, effect={"what": "rule", "decision": "expulsion", "rule": rule})
+    pass_proposal(shops, effect={"what": "rule", "decision": "expulsion", "rule": rule})
     accused, others = shops[7], shops[:7]
-    expulsion = decide(others, effect={"what": "expel", "member": ids["h"]})
-    until(lambda: state(accused, expulsion) == "carried", "the accused to know")
-    appeal = put_to_vote(accused, shops, effect={"what": "appeal", "poll": expulsion})
+    expulsion = pass_proposal(others, effect={"what": "expel", "member": ids["h"]})
+    wait_until(lambda: get_proposal_state(accused, expulsion) == "carried", "the accused to know")
+    appeal = open_proposal(accused, shops, effect={"what": "appeal", "poll": expulsion})
     for shop in others:
-        shop.op("vote.cast", proposal=appeal, choice="yes")
-    everywhere(shops, appeal, "enacted")
-    everywhere(shops, expulsion, "void")
-    assert {one["status"] for one in shops[0].op("coop.roster")["members"]} == {"active"}
+        shop.rpc("vote.cast", proposal=appeal, choice="yes")
+    wait_for_proposal_state(shops, appeal, "enacted")
+    wait_for_proposal_state(shops, expulsion, "void")
+    assert {entry["status"] for entry in shops[0].rpc("coop.roster")["members"]} == {"active"}
 
-    # Two of seven tellers die in the middle of a vote: the others decide without them.
-    signing = {one["name"] for one in tellers["tellers"]}
-    dying = [shop for shop in shops if shop.home.name in signing][-2:]
-    living = [shop for shop in shops if shop not in dying]
-    poll = put_to_vote(living[0], living, effect={"what": "set", "name": "fee_bp", "value": 90})
-    for shop in dying:
+    # Two of the seven tellers crash during a vote. The rest still have a quorum.
+    teller_names = {entry["name"] for entry in tellers["tellers"]}
+    crashed = [shop for shop in shops if shop.home.name in teller_names][-2:]
+    survivors = [shop for shop in shops if shop not in crashed]
+    poll = open_proposal(survivors[0], survivors, effect={"what": "set", "name": "fee_bp", "value": 90})
+    for shop in crashed:
         shop.kill()
-    for shop in living:
-        shop.op("vote.cast", proposal=poll, choice="yes")
-    everywhere(living, poll, "enacted")
-    for shop in dying:
+    for shop in survivors:
+        shop.rpc("vote.cast", proposal=poll, choice="yes")
+    wait_for_proposal_state(survivors, poll, "enacted")
+    for shop in crashed:
         shop.start()
-    assert agree(shops)["policy"]["fee_bp"] == 90
+    assert wait_for_same_state(shops)["policy"]["fee_bp"] == 90
 
-    # Cut in two halves, neither has enough tellers: nothing is decided, and nothing is lost.
+    # Neither half of an even split has a quorum of tellers. Nothing is finalized, and nothing is lost.
     names = [shop.home.name for shop in shops]
-    network.cut(names[:4], names[4:], Wall.BLACKHOLE)
-    before = shops[0].op("coop.show")["page"]
-    halves = [side[0].op("vote.propose", title=f"Side {side[0].home.name}")["id"] for side in (shops[:4], shops[4:])]
+    network.partition(names[:4], names[4:], PartitionMode.BLACKHOLE)
+    before = shops[0].rpc("coop.show")["page"]
+    halves = [side[0].rpc("vote.propose", title=f"Side {side[0].home.name}")["id"] for side in (shops[:4], shops[4:])]
     for side, poll in zip((shops[:4], shops[4:]), halves, strict=True):
         for shop in side:
-            until(lambda shop=shop, poll=poll: state(shop, poll) == "proposed", "the proposal on its side")  # type: ignore[misc]
-    assert {shop.op("coop.show")["page"] for shop in shops} == {before}
+            wait_until(
+                lambda shop=shop, poll=poll: get_proposal_state(shop, poll) == "proposed", "the proposal on its side"
+            )  # type: ignore[misc]
+    assert {shop.rpc("coop.show")["page"] for shop in shops} == {before}
     network.heal()
     for poll in halves:
-        everywhere(shops, poll, "open", "counting", "rejected", "no_quorum")
+        wait_for_proposal_state(shops, poll, "open", "counting", "rejected", "no_quorum")
 
     # Four elected tellers take over.
-    decide(shops, effect={"what": "set", "name": "teller_seats", "value": 4})
+    pass_proposal(shops, effect={"what": "set", "name": "teller_seats", "value": 4})
     candidates = names[:5]
-    poll = decide(
+    poll = pass_proposal(
         shops,
         choice=[4, 2, 0, 1, 3],
         method="ranked",
         options=candidates,
         seats=4,
-        effect={"what": "elect", "office": "tellers", "candidates": [ids[one] for one in candidates], "term_ms": 10**9},
+        effect={
+            "what": "elect",
+            "office": "tellers",
+            "candidates": [ids[entry] for entry in candidates],
+            "term_ms": 10**9,
+        },
     )
-    everywhere(shops, poll, "enacted")
-    elected = shops[3].op("coop.tellers")
-    assert {one["name"] for one in elected["tellers"]} == {"a", "b", "c", "e"}
-    decide(shops, effect={"what": "set", "name": "fee_bp", "value": 120})
-    assert agree(shops)["policy"]["fee_bp"] == 120
+    wait_for_proposal_state(shops, poll, "enacted")
+    elected = shops[3].rpc("coop.tellers")
+    assert {entry["name"] for entry in elected["tellers"]} == {"a", "b", "c", "e"}
+    pass_proposal(shops, effect={"what": "set", "name": "fee_bp", "value": 120})
+    assert wait_for_same_state(shops)["policy"]["fee_bp"] == 120

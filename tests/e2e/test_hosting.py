@@ -1,4 +1,4 @@
-"""A seller without a machine of its own: on a member's node, at its own pages, and then away with everything."""
+"""A hosted seller uses the admin pages on another member's node and then migrates away."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from typing import Any
 
 import pytest
 
-from coopnode.cli.client import Running
-from coopnode.folder import Folder
-from tests.e2e.shops import Shop, found_quickly, until
+from coopnode.cli.rpc_client import SocketRpcClient
+from coopnode.common.data_dir import DataDirectory
+from tests.e2e.shop_process import ShopProcess, create_coop, wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 
-class Browser:
-    """What a seller looks at its pages with: keeps cookies, follows links and sends forms as they stand there."""
+class FormClient:
+    """A minimal browser that keeps cookies, follows redirects and submits forms."""
 
     def __init__(self) -> None:
         self.jar = CookieJar()
@@ -29,146 +29,152 @@ class Browser:
         self.url = ""
         self.page = ""
 
-    def opens(self, url: str, form: dict[str, str] | None = None) -> str:
-        """Open a page, or send a form, and return what is there then."""
+    def open(self, url: str, form: dict[str, str] | None = None) -> str:
+        """GET a page, or POST a form, and return the resulting HTML."""
         url = urllib.parse.urljoin(self.url, url)
         parts = urllib.parse.urlsplit(url)
         headers = {"Origin": f"{parts.scheme}://{parts.netloc}", "Sec-Fetch-Site": "same-origin"} if form else {}
         data = urllib.parse.urlencode(form).encode() if form else None
-        with self._opener.open(urllib.request.Request(url, data, headers), timeout=30) as answer:
-            self.url, self.page = answer.url, answer.read().decode()
+        with self._opener.open(urllib.request.Request(url, data, headers), timeout=30) as response:
+            self.url, self.page = response.url, response.read().decode()
         return self.page
 
-    def sends(self, action: str, **fields: str) -> str:
-        """Send the form of this page that leads to an address with this end."""
-        target, hidden = self.form(action)
-        return self.opens(target, hidden | fields)
+    def submit_form(self, action: str, **fields: str) -> str:
+        """Submit the form on the current page whose action ends with `action`."""
+        target, hidden = self.find_form(action)
+        return self.open(target, hidden | fields)
 
-    def form(self, action: str) -> tuple[str, dict[str, str]]:
-        """Return where the form of this page leads whose address has this end, and what it carries unseen."""
-        for opened, inner in re.findall(r"<form([^>]*)>(.*?)</form>", self.page, re.S):
-            target = re.search(r'action="([^"]*)"', opened)
-            if target and target[1].endswith(action) and 'method="post"' in opened:
+    def find_form(self, action: str) -> tuple[str, dict[str, str]]:
+        """Return the target and hidden fields of the form whose action ends with `action`."""
+        for attributes, inner in re.findall(r"<form([^>]*)>(.*?)</form>", self.page, re.S):
+            target = re.search(r'action="([^"]*)"', attributes)
+            if target and target[1].endswith(action) and 'method="post"' in attributes:
                 return target[1], dict(re.findall(r'type="hidden" name="([^"]*)" value="([^"]*)"', inner))
         raise AssertionError(f"no form for {action} at {self.url}")
 
     @property
     def links(self) -> set[str]:
-        """Where this page leads to on its own node."""
+        """The local URLs that the current page refers to."""
         return set(re.findall(r'\s(?:href|src|action)="(/[^"]*)"', self.page))
 
-    def downloads(self, url: str, form: dict[str, str], file: Path) -> None:
-        """Send a form and keep the file that is the answer."""
+    def download(self, url: str, form: dict[str, str], file: Path) -> None:
+        """Submit a form and save the response to a file."""
         parts = urllib.parse.urlsplit(self.url)
         headers = {"Origin": f"{parts.scheme}://{parts.netloc}"}
         data = urllib.parse.urlencode(form).encode()
-        with self._opener.open(urllib.request.Request(url, data, headers), timeout=60) as answer:
-            file.write_bytes(answer.read())
+        with self._opener.open(urllib.request.Request(url, data, headers), timeout=60) as response:
+            file.write_bytes(response.read())
 
 
-def articles(shop: Shop, text: str) -> list[Any]:
-    """What a buyer finds at a member's node."""
-    found: list[Any] = shop.get(f"/api/v1/listings?q={text}")["listings"]
-    return found
+def search_listings(shop: ShopProcess, text: str) -> list[Any]:
+    """Search the node's public API."""
+    listings: list[Any] = shop.get(f"/api/v1/listings?q={text}")["listings"]
+    return listings
 
 
-def test_a_hosted_seller_sells_and_moves_away_with_everything(open_shop: Callable[[str], Shop], tmp_path: Path) -> None:
-    hosting, other = open_shop("harbour"), open_shop("baker")
-    found_quickly([hosting, other])
-    made = hosting.ask("host", "add", "mill", "--name", "Mill Street Pottery")
-    assert made["url"].startswith(f"{hosting.url}/at/mill/login/")
+def test_hosted_seller_migrates_to_other_host_and_own_node(
+    start_shop: Callable[[str], ShopProcess], tmp_path: Path
+) -> None:
+    host, other = start_shop("harbour"), start_shop("baker")
+    create_coop([host, other])
+    tenant = host.cli_json("host", "add", "mill", "--name", "Mill Street Pottery")
+    assert tenant["url"].startswith(f"{host.url}/at/mill/login/")
 
-    browser = Browser()
-    browser.opens(made["url"])
-    browser.sends("/login")
-    assert browser.url == f"{hosting.url}/at/mill/own"
-    assert all(one.startswith("/at/mill/") for one in browser.links), browser.links
+    browser = FormClient()
+    browser.open(tenant["url"])
+    browser.submit_form("/login")
+    assert browser.url == f"{host.url}/at/mill/own"
+    assert all(url.startswith("/at/mill/") for url in browser.links), browser.links
     assert {cookie.path for cookie in browser.jar} == {"/at/mill"}
-    hosted = Shop(hosting.home / "hosted" / "mill")
-    until(lambda: hosted.op("status")["publishing"] == "ready", "the hosted seller to be admitted")
-    browser.opens("/at/mill/own/stock/article")
-    browser.sends("/own/stock/article", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
-    (jug,) = until(lambda: articles(other, "jug"), "the other member to hear of the jug")
-    assert jug["member"] == made["member"]
+    hosted = ShopProcess(host.home / "hosted" / "mill")
+    wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the hosted seller to be admitted")
+    browser.open("/at/mill/own/stock/article")
+    browser.submit_form("/own/stock/article", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
+    (jug,) = wait_until(lambda: search_listings(other, "jug"), "the other member to hear of the jug")
+    assert jug["member"] == tenant["member"]
     assert jug["member_name"] == "Mill Street Pottery"
-    (row,) = hosting.ask("host", "list")["sellers"]
+    (row,) = host.cli_json("host", "list")["sellers"]
     assert (row["standing"], row["is_member"]) == ("open", True)
 
-    epoch = hosted.op("status")["own_head"]["epoch"]
+    epoch = hosted.rpc("status")["own_head"]["epoch"]
     file = tmp_path / "mill.coopnode"
-    code = hosting.ask("host", "pack", "mill", str(file))["code"]
-    assert "has moved" in hosting.try_cli("host", "start", "mill").stderr
+    code = host.cli_json("host", "pack", "mill", str(file))["code"]
+    assert "has moved" in host.try_cli("host", "start", "mill").stderr
     with pytest.raises(urllib.error.HTTPError, match="410"):
-        browser.opens(f"{hosting.url}/at/mill/")
+        browser.open(f"{host.url}/at/mill/")
 
-    # First to another host, then home.
-    again = other.ask("host", "unpack", str(file), "pottery", "--code", code)
-    assert again["member"] == made["member"]
-    hosted = Shop(other.home / "hosted" / "pottery")
-    until(lambda: hosted.op("status")["publishing"] == "ready", "the seller to go on at its new host's")
-    assert browser.opens(again["url"]), "its pages are at the new host's"
+    # Migrate to another host first, then to the seller's own node.
+    imported = other.cli_json("host", "unpack", str(file), "pottery", "--code", code)
+    assert imported["member"] == tenant["member"]
+    hosted = ShopProcess(other.home / "hosted" / "pottery")
+    wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the seller to go on at its new host's")
+    assert browser.open(imported["url"]), "its pages are at the new host's"
     file = tmp_path / "pottery.coopnode"
-    code = other.ask("host", "pack", "pottery", str(file))["code"]
+    code = other.cli_json("host", "pack", "pottery", str(file))["code"]
 
-    own = Shop(tmp_path / "own")
-    own.cli("init", "--from", str(file), "--code", code, "--port", "0")
-    own.sets(discovery="false")
+    self_hosted = ShopProcess(tmp_path / "own")
+    self_hosted.cli("init", "--from", str(file), "--code", code, "--port", "0")
+    self_hosted.write_settings(discovery="false")
     try:
-        own.start()
-        until(lambda: own.op("status")["publishing"] == "ready", "the seller to go on at home")
-        assert own.op("status")["member"] == made["member"]
-        own.cli("stock", "add", "P2", "Green jug", "--price", "19.50")
-        until(lambda: len(articles(other, "jug")) == 2, "the other member to hear of the second jug")
-        assert own.op("status")["own_head"]["epoch"] == epoch + 2, "each move is a new beginning"
-        hosting.stop()
-        hosting.start()
-        assert hosting.ask("host", "list")["sellers"][0]["standing"] == "moved"
-        hosting.cli("host", "remove", "mill")
-        assert hosting.ask("host", "list")["sellers"] == []
+        self_hosted.start()
+        wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to go on at home")
+        assert self_hosted.rpc("status")["member"] == tenant["member"]
+        self_hosted.cli("stock", "add", "P2", "Green jug", "--price", "19.50")
+        wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to hear of the second jug")
+        assert self_hosted.rpc("status")["own_head"]["epoch"] == epoch + 2, "each move is a new beginning"
+        host.stop()
+        host.start()
+        assert host.cli_json("host", "list")["sellers"][0]["standing"] == "moved"
+        host.cli("host", "remove", "mill")
+        assert host.cli_json("host", "list")["sellers"] == []
     finally:
-        own.kill()
+        self_hosted.kill()
 
 
-def test_a_seller_takes_its_shop_along_and_asks_nobody(open_shop: Callable[[str], Shop], tmp_path: Path) -> None:
-    hosting, other = open_shop("harbour"), open_shop("baker")
-    found_quickly([hosting, other])
-    made = hosting.ask("host", "add", "mill")
-    hosted = Shop(hosting.home / "hosted" / "mill")
-    until(lambda: hosted.op("status")["publishing"] == "ready", "the hosted seller to be admitted")
-    hosted.op("stock.add", sku="P1", listing={"title": "Blue jug"})
+def test_hosted_seller_exports_shop_without_help_from_host(
+    start_shop: Callable[[str], ShopProcess], tmp_path: Path
+) -> None:
+    host, other = start_shop("harbour"), start_shop("baker")
+    create_coop([host, other])
+    tenant = host.cli_json("host", "add", "mill")
+    hosted = ShopProcess(host.home / "hosted" / "mill")
+    wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the hosted seller to be admitted")
+    hosted.rpc("stock.add", sku="P1", listing={"title": "Blue jug"})
 
-    hosting.kill()
-    until(lambda: not is_used(hosted), "the seller's node to end with its host's")
-    hosting.start()
-    until(lambda: is_used(hosted), "the seller's node to come back with it")
-    browser = Browser()
-    browser.opens(hosting.ask("host", "login", "mill")["url"])
-    browser.sends("/login")
-    browser.opens("/at/mill/own/move")
-    target, form = browser.form("/own/move")
+    host.kill()
+    wait_until(lambda: not is_running(hosted), "the seller's node to end with its host's")
+    host.start()
+    wait_until(lambda: is_running(hosted), "the seller's node to come back with it")
+    browser = FormClient()
+    browser.open(host.cli_json("host", "login", "mill")["url"])
+    browser.submit_form("/login")
+    browser.open("/at/mill/own/move")
+    target, form = browser.find_form("/own/move")
     file = tmp_path / "shop.coopnode"
-    browser.downloads(urllib.parse.urljoin(browser.url, target), form, file)
+    browser.download(urllib.parse.urljoin(browser.url, target), form, file)
 
-    own = Shop(tmp_path / "own")
-    own.cli("init", "--from", str(file), "--code", form["code"], "--port", "0")
-    own.sets(discovery="false")
-    until(lambda: is_used(hosted), "the seller's node to go on at its host's")
-    hosted.op("stock.add", sku="P2", listing={"title": "Green jug"})
-    until(lambda: len(articles(other, "jug")) == 2, "the other member to hear of the second jug")
-    browser.opens("/at/mill/own/move")
+    self_hosted = ShopProcess(tmp_path / "own")
+    self_hosted.cli("init", "--from", str(file), "--code", form["code"], "--port", "0")
+    self_hosted.write_settings(discovery="false")
+    wait_until(lambda: is_running(hosted), "the seller's node to go on at its host's")
+    hosted.rpc("stock.add", sku="P2", listing={"title": "Green jug"})
+    wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to hear of the second jug")
+    browser.open("/at/mill/own/move")
     with pytest.raises(urllib.error.HTTPError, match="410"):
-        browser.sends("/own/move/close")
+        browser.submit_form("/own/move/close")
     try:
-        own.start()
-        until(lambda: own.op("status")["publishing"] == "ready", "the seller to go on at home")
-        assert own.op("status")["member"] == made["member"]
-        assert [one["sku"] for one in own.op("stock.list")["articles"]] == ["P1", "P2"], "also what came after the copy"
-        own.cli("stock", "add", "P3", "Red jug")
-        until(lambda: len(articles(other, "jug")) == 3, "the other member to hear of the third jug")
+        self_hosted.start()
+        wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to go on at home")
+        assert self_hosted.rpc("status")["member"] == tenant["member"]
+        assert [listing["sku"] for listing in self_hosted.rpc("stock.list")["articles"]] == ["P1", "P2"], (
+            "also what came after the copy"
+        )
+        self_hosted.cli("stock", "add", "P3", "Red jug")
+        wait_until(lambda: len(search_listings(other, "jug")) == 3, "the other member to hear of the third jug")
     finally:
-        own.kill()
+        self_hosted.kill()
 
 
-def is_used(shop: Shop) -> bool:
-    """Whether a process has this folder, and answers."""
-    return Running.find(Folder(shop.home)) is not None
+def is_running(shop: ShopProcess) -> bool:
+    """Return whether a node is running in this data directory."""
+    return SocketRpcClient.find(DataDirectory(shop.home)) is not None

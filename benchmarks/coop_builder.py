@@ -1,0 +1,82 @@
+"""Create benchmark co-ops directly on disk. All members sign one charter and know each other's addresses."""
+
+from __future__ import annotations
+
+import hashlib
+import socket
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
+from pathlib import Path
+
+from coopnode.common import config
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.core import keystore
+from coopnode.core.charter_presets import CHARTER_PRESETS
+from coopnode.core.context import NodeContext, open_context
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.governance import blocks
+from coopnode.storage import Transaction
+
+ENV = Environment()
+
+
+def create_data_dir(
+    path: Path, name: str, port: int = 0, keys: keystore.MemberKeys | None = None
+) -> keystore.MemberKeys:
+    """Create a data directory and return its keys, generating them unless given."""
+    data_dir = DataDirectory(path)
+    data_dir.create()
+    keys = keys or keystore.generate_keys(ENV.random_bytes)[0]
+    keystore.save_keys(data_dir.keys, keys, None, ENV.random_bytes)
+    config.save_config(data_dir.config, config.NodeConfig(name=name, port=port, discovery=False))
+    return keys
+
+
+def create_coop(base: Path, member_count: int, policy: Mapping[str, int | str] | None = None) -> list[Path]:
+    """Create a co-op of local founders and return their data directories."""
+    ports = find_free_ports(member_count)
+    paths = [base / f"member{index:02d}" for index in range(member_count)]
+    keys = {path: create_data_dir(path, path.name, port) for path, port in zip(paths, ports, strict=True)}
+    urls = {path: f"http://127.0.0.1:{port}" for path, port in zip(paths, ports, strict=True)}
+    coop_id, bundle = create_charter(list(keys.values()), policy)
+    for path in paths:
+        core, lock = open_context(DataDirectory(path), ENV, None)
+
+        def adopt_charter(tables: Transaction, core: NodeContext, path: Path) -> None:
+            core.import_genesis(tables, bundle, coop_id)
+            for other in paths:
+                if other != path:
+                    tables.peers.add_address(urls[other], keys[other].identity.member_id, "invitation")
+
+        core.write(adopt_charter, core, path)
+        core.database.close()
+        lock.release()
+    return paths
+
+
+def create_charter(
+    founders: Sequence[keystore.MemberKeys], policy: Mapping[str, int | str] | None = None
+) -> tuple[bytes, bytes]:
+    """Return the co-op ID and the charter signed by these founders."""
+    founders = sorted(founders, key=lambda founder: founder.identity.member_id)
+    ids: list[MemberIdentity] = [founder.identity for founder in founders]
+    body = blocks.encode_genesis_body(
+        name="Benchmark",
+        founders=[founder.member_id for founder in ids],
+        time_ms=time.time_ns() // 1_000_000,
+        nonce=ENV.random_bytes(16),
+        policy={**CHARTER_PRESETS["fast"].policy, **(policy or {})},
+    )
+    signatures = [blocks.sign_genesis(body, founder.signing_seed) for founder in founders]
+    bundle = blocks.encode_genesis_bundle(
+        body, signatures, [data for founder in founders for data in founder.identity_log]
+    )
+    return hashlib.sha256(body).digest(), bundle
+
+
+def find_free_ports(count: int) -> list[int]:
+    """Return ports that are currently unused."""
+    with ExitStack() as stack:
+        return [int(stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]) for _ in range(count)]

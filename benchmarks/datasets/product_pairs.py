@@ -1,0 +1,56 @@
+"""Listing pairs labeled as the same or different products. `pairs.txt` describes the format."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from coopnode.catalog import product_identity, unit_prices
+from coopnode.catalog.search import tokenizer
+
+_PATH = Path(__file__).with_name("pairs.txt")
+_FIELDS = frozenset({"gtin", "mpn", "brand", "unit"})
+
+
+@dataclass(frozen=True, slots=True)
+class JudgedPair:
+    """Two listings and whether they are the same product."""
+
+    is_same: bool
+    first: dict[str, Any]
+    second: dict[str, Any]
+
+    @property
+    def is_merged(self) -> bool:
+        """Whether product grouping treats them as one product."""
+        return product_identity.is_same_product(_identity_keys(self.first), _identity_keys(self.second))
+
+
+def load_pairs() -> Iterator[JudgedPair]:
+    """Read the judged pairs."""
+    for line in _PATH.read_text("utf-8").splitlines():
+        if line and not line.startswith("#"):
+            verdict, first, second = line.split(" | ")
+            yield JudgedPair({"same": True, "other": False}[verdict], _parse_listing(first), _parse_listing(second))
+
+
+def _parse_listing(text: str) -> dict[str, Any]:
+    title, *fields = text.split("; ")
+    listing: dict[str, Any] = {"title": title}
+    for field in fields:
+        name, value = field.split("=")
+        if name == "pack":
+            listing["pack_milli"] = round(float(value) * 1_000)
+        elif name in _FIELDS:
+            listing[name] = value
+        else:
+            listing.setdefault("attributes", {})[name] = value
+    return listing
+
+
+def _identity_keys(listing: dict[str, Any]) -> product_identity.Fingerprints:
+    return product_identity.compute_fingerprints(
+        listing, tokenizer.fold_title(listing["title"]), unit_prices.get_listing_amount(listing)
+    )

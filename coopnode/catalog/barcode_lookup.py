@@ -1,0 +1,75 @@
+"""Barcode lookup: suggest listing fields from other members' listings with the same GTIN.
+
+Each field takes the value that most sellers use. Price, stock and description are seller-specific and never suggested.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+
+from coopnode.catalog.models import MAX_PAGE_SIZE, ProductGrouping, SearchQuery
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
+from coopnode.protocol.catalog.records import is_valid_gtin
+from coopnode.storage import Transaction
+
+SUGGESTED_FIELDS = ("title", "brand", "mpn", "category", "unit", "pack_milli", "weight_g", "picture_urls")
+
+
+@dataclass(frozen=True, slots=True)
+class BarcodeLookupResult:
+    """Suggested listing data for a GTIN. `fields` is empty if no member sells the product."""
+
+    gtin: str
+    fields: Json = field(default_factory=dict)
+    """Suggested listing fields, for the seller to confirm."""
+    sellers: tuple[str, ...] = ()
+    """Names of the members that sell the product."""
+    image_listing: Json | None = None
+    """The listing that the suggested `picture_urls` come from."""
+
+    def to_json(self) -> Json:
+        """Return the result as JSON for the command line."""
+        return {"gtin": self.gtin, "said": self.fields, "sellers": list(self.sellers)}
+
+
+def look_up_barcode(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, gtin: str
+) -> BarcodeLookupResult:
+    """Return the most common field values among listings with this GTIN. Raises InvalidInputError if it is invalid."""
+    digits = "".join(gtin.split()).replace("-", "")
+    if not is_valid_gtin(digits):
+        raise InvalidInputError(
+            f"'{gtin[:40]}' is no barcode: a GTIN has 8, 12, 13 or 14 digits, and the last one must fit."
+        )
+    results = search_service.search(
+        tx, SearchQuery(digits, grouping=ProductGrouping.NONE, limit=MAX_PAGE_SIZE, facets=False)
+    )
+    listings = [catalog.get_listing(product.offer.member_id, product.offer.sku) for product in results.products]
+    # A 12-digit GTIN equals the 13-digit form with a leading zero.
+    matches = [
+        listing
+        for listing in listings
+        if listing is not None and (listing.get("gtin") or "").lstrip("0") == digits.lstrip("0")
+    ]
+    fields = {
+        name: value
+        for name in SUGGESTED_FIELDS
+        if (value := _pick_majority_value([listing.get(name) for listing in matches])) is not None
+    }
+    image_listing = next(
+        (listing for listing in matches if listing.get("picture_urls") == fields.get("picture_urls", "")), None
+    )
+    return BarcodeLookupResult(
+        digits, fields, tuple(dict.fromkeys(listing["member_name"] for listing in matches)), image_listing
+    )
+
+
+def _pick_majority_value(values: list[object]) -> object:
+    """Return the most frequent value other than None; the first one wins a tie."""
+    present = [value for value in values if value is not None]
+    counts = Counter(map(repr, present))
+    return max(present, key=lambda value: counts[repr(value)], default=None)

@@ -1,0 +1,162 @@
+"""Search query and result types, shared by the API, the web pages and the CLI.
+
+Any search text is valid, and a filter that matches nothing gives an empty result. Only a malformed cursor raises
+InvalidInputError.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from coopnode.catalog.product_identity import ProductMatchKind
+from coopnode.catalog.search.ranking import ScoreComponent
+from coopnode.common.units import BaseUnit
+
+MAX_PAGE_SIZE = 100
+"""Maximum number of products per result page."""
+
+
+class SearchSort(StrEnum):
+    """The sort order of search results."""
+
+    RELEVANCE = "relevance"
+    """By score, using the voted weights, with seeded random tie-breaking (see `ranking`)."""
+    PRICE = "price"
+    """Lowest price first. Includes only listings priced in the requested or default currency."""
+    UNIT_PRICE = "unit_price"
+    """Lowest price per kilogram, liter or piece first, in the requested or most common measure."""
+    DISTANCE = "distance"
+    """Nearest seller first. Requires a location and includes only sellers that have one."""
+    FRESHNESS = "freshness"
+    """Sellers with the most recently confirmed catalog first."""
+
+
+class ProductGrouping(StrEnum):
+    """Which offers are grouped into one product."""
+
+    SIMILAR = "alike"
+    """Same GTIN, else same brand and MPN, else an equivalent title."""
+    CODES = "codes"
+    """Same GTIN, else same brand and MPN."""
+    NONE = "nothing"
+    """No grouping."""
+
+
+@dataclass(frozen=True, slots=True)
+class SearchLocation:
+    """The center of a location search, in degrees times 10^7."""
+
+    lat_e7: int
+    lon_e7: int
+    within_m: int | None = None
+    """If set, only sellers within this radius are included."""
+
+
+@dataclass(frozen=True, slots=True)
+class SearchQuery:
+    """A catalog search. All filters must match; empty ones are ignored."""
+
+    text: str = ""
+    """Search text: words, "phrases", product codes and filters such as `color:red`. Any string is valid."""
+    category: tuple[str, ...] = ()
+    """Category path from the root. Subcategories are included."""
+    brand: str = ""
+    attributes: tuple[tuple[str, str], ...] = ()
+    """(name, value) pairs."""
+    seller: bytes | None = None
+    """Member ID of the only seller to include."""
+    excluded_seller: bytes | None = None
+    """Member ID of a seller to exclude, normally the buyer itself."""
+    language: str = ""
+    currency: str = ""
+    price_from: int | None = None
+    """In minor units of the currency, such as cents."""
+    price_to: int | None = None
+    measure: BaseUnit | None = None
+    unit_price_from: int | None = None
+    """In thousandths of a minor unit per unit of measure."""
+    unit_price_to: int | None = None
+    in_stock: bool = False
+    near: SearchLocation | None = None
+    criteria: tuple[str, ...] = ()
+    """Names of the voted criteria that the seller must meet."""
+    synonyms_only: bool = False
+    """Return only synonym matches, not literal ones: "Brötchen" for "bread rolls"."""
+    sort: SearchSort = SearchSort.RELEVANCE
+    grouping: ProductGrouping = ProductGrouping.SIMILAR
+    limit: int = 20
+    """Products per page, at most MAX_PAGE_SIZE."""
+    cursor: str = ""
+    """The cursor from the previous page. All other fields must be unchanged."""
+    facets: bool = True
+    """Whether to compute facet counts."""
+    explain: bool = False
+    """Whether to explain each product's score."""
+
+
+@dataclass(frozen=True, slots=True)
+class OfferHit:
+    """A reference to one seller's matching listing."""
+
+    member_id: bytes
+    sku: str
+    score: int
+    """In hundredths of a point. Comparable only within one result set."""
+    distance_m: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ProductHit:
+    """A matching product, represented by its best offer."""
+
+    offer: OfferHit
+    product_id: int
+    """Identifies the product on every node. Pass it to `SearchService.find_offers`."""
+    match_kind: ProductMatchKind | None
+    """How other offers are matched to this product, or None if it is ungrouped."""
+    offer_count: int
+    """Number of offers of this product, including this one, regardless of the search text."""
+    min_price_minor: int | None
+    """The lowest price among those offers."""
+    score_components: tuple[ScoreComponent, ...] = ()
+    """The components of `offer.score`, if requested. Seller components come last."""
+
+
+@dataclass(frozen=True, slots=True)
+class FacetCount:
+    """The number of offers that would remain if a facet value were selected."""
+
+    value: str
+    """The filter value. A category is a path joined by " > ", and a seller is a hex member ID."""
+    count: int
+
+
+@dataclass(frozen=True, slots=True)
+class SearchFacet:
+    """Counts for one of the facets `category`, `brand`, `seller`, `price`, `stock` and `criterion`.
+
+    Selecting a value does not remove the facet's other values. Price values are "from-to" in minor units.
+    """
+
+    name: str
+    counts: tuple[FacetCount, ...]
+    is_exact: bool = True
+    """False if the counts are extrapolated from a sample."""
+
+
+@dataclass(frozen=True, slots=True)
+class SearchResults:
+    """One page of search results."""
+
+    total: int
+    """Number of matching offers. With the stock filter it is an estimate unless `is_exact`."""
+    is_exact: bool
+    products: tuple[ProductHit, ...]
+    facets: tuple[SearchFacet, ...]
+    cursor: str
+    """Cursor for the next page, or empty at the end. Very large results end after some tens of thousands of offers."""
+    is_partial_match: bool
+    """True if no listing matched all terms, so the results match only some."""
+    currency: str
+    """The currency in which prices were compared. Empty if no listing has a price."""

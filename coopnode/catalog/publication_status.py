@@ -1,0 +1,142 @@
+"""Status reports for the node operator: publication state, replication and problems to fix.
+
+Read-only. Results are sentences or JSON for the RPC operations.
+"""
+
+from __future__ import annotations
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.i18n import _, format_integer, ngettext, translate_message
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import PublisherPhase
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.quota import AuthorQuota
+from coopnode.protocol.p2p.pull import describe_head_mismatch
+from coopnode.storage import Transaction
+
+MAX_SILENT_SALE_ATTEMPTS = 3
+"""Failed attempts to report a sale to a connected shop before the operator is warned."""
+
+
+def get_publication_status(tx: Transaction, context: NodeContext) -> Json:
+    """Return whether this node is publishing its changes and, if not, why."""
+    phase = context.publisher.phase
+    reason = context.publisher.halt_reason
+    if context.membership is None:
+        reason = _("this node belongs to no co-op yet")
+    elif context.publisher.is_awaiting_key_vote(context.membership):
+        reason = _("the members have not voted for your new key yet; `coopnode key show` says what that needs")
+    elif not context.is_member:
+        reason = _("this node has not been admitted yet")
+    elif phase is PublisherPhase.WAITING:
+        needed = context.publisher.count_required_peers(tx, context.membership)
+        answers = context.publisher.synced_peer_count
+        reason = _("{answers} of {needed} members have answered since the start", answers=answers, needed=needed)
+    elif phase is PublisherPhase.BEHIND:
+        reason = _("a later state of this member was found at another node and is being taken back")
+    elif context.publish_due_ms is not None:
+        wait_s = -(-(context.publish_due_ms - context.env.monotonic_ms()) // 1000)
+        rule = describe_rate_quota(context.get_quota(context.member_id), context.exhausted_bucket)
+        reason = _(
+            "your co-op's rule allows {rule}; the rest follows in {seconds} s", rule=rule, seconds=max(wait_s, 1)
+        )
+    return {"publishing": phase.value, "why": reason, "waiting": tx.pending_edits.count()}
+
+
+def get_replication_status(context: NodeContext, members: list[Json]) -> Json:
+    """Return the configured and actual replication of other members' catalogs."""
+    others = [member for member in members if member["member"] != context.member_id.hex()]
+    config = context.config
+    return {
+        "kind": context.scope.replica.value,
+        "members": list(config.replica_members),
+        "regions": list(config.replica_regions),
+        "collections": list(config.replica_collections),
+        "max_records": config.replica_max_records,
+        "problems": list(context.scope_resolver.problems),
+        "whole": sum(member["complete"] for member in others),
+        "others": len(others),
+        "records": sum(member["records"] for member in others),
+        "signed_records": sum(member["signed_records"] or 0 for member in others),
+        "bytes": context.database.get_size_bytes(),
+    }
+
+
+def list_feed_warnings(tx: Transaction) -> list[str]:
+    """Return warnings about feeds that need the operator's attention."""
+    warnings = []
+    for feed in tx.feeds.list_all():
+        if feed.pending_confirmation is not None:
+            text = _(
+                "The feed {name} has stopped and asks: {why} Look at the source; if it is right: "
+                "`coopnode feed accept {name}`.",
+                name=feed.name,
+                why=translate_message(feed.last_error),
+            )
+        elif feed.failures:
+            text = _("The feed {name} does not work: {why}", name=feed.name, why=translate_message(feed.last_error))
+        else:
+            continue
+        warnings.append(text)
+    for name, number, reason in tx.feed_sales.list_failing_feeds(MAX_SILENT_SALE_ATTEMPTS):
+        warnings.append(
+            ngettext(
+                "{name} does not know yet of {number} sale made here: {why} It may sell the same thing again.",
+                "{name} does not know yet of {number} sales made here: {why} It may sell the same things again.",
+                number,
+                name=name,
+                why=translate_message(reason),
+            )
+        )
+    return warnings
+
+
+def list_quota_warnings(context: NodeContext, own_head: SignedHead | None) -> list[str]:
+    """Return a warning if this member's catalog exceeds its quota."""
+    if own_head is None or context.membership is None:
+        return []
+    quota = context.get_quota(context.member_id)
+    if quota.allows_head(own_head):
+        return []
+    return [
+        _(
+            "Your catalogue has {too_much}: the other members do not fetch it.",
+            too_much=describe_size_excess(own_head, quota),
+        )
+    ]
+
+
+def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[Json]:
+    """Return the members whose signed data is inconsistent. Only the author can fix this."""
+    faults = []
+    for stream, head, record_count, size, desync in tx.catalogs.iter_stream_totals():
+        reason = desync or describe_head_mismatch(catalog_head.decode_head(head), record_count, size)
+        if reason is not None:
+            faults.append(
+                {"member": stream.member_id.hex(), "name": catalog.get_member_name(stream.member_id), "why": reason}
+            )
+    return faults
+
+
+def describe_rate_quota(quota: AuthorQuota, bucket: str) -> str:
+    """Describe one rate limit of a quota. *bucket* names a field of the publication cost."""
+    return {
+        "heads": _("{number} publications a minute", number=format_integer(quota.heads_a_minute)),
+        "statements": _("{number} statements a minute", number=format_integer(quota.statements_a_minute)),
+        "ops": _("{number} changed records a minute", number=format_integer(quota.ops_a_minute)),
+        "bytes": _("{number} bytes a minute", number=format_integer(quota.bytes_a_minute)),
+    }[bucket]
+
+
+def describe_size_excess(head: SignedHead, quota: AuthorQuota) -> str:
+    """Describe a catalog's size in comparison with the quota that it exceeds."""
+    return _(
+        "{records} records and {size} bytes, more than the {most} records or {largest} bytes that your co-op's "
+        "rule allows",
+        records=format_integer(head.record_count),
+        size=format_integer(head.record_bytes),
+        most=format_integer(quota.records),
+        largest=format_integer(quota.bytes),
+    )

@@ -1,0 +1,421 @@
+"""Read-only catalog queries: listings with price, stock and age, and members.
+
+Results are JSON-ready dicts. Search hits that are no longer in the database are omitted. Only allow-listed record
+fields are returned, so a record cannot spoof fields computed by this node, and a stock timestamp is never later than
+its signed head.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from functools import lru_cache
+from hashlib import sha256
+from typing import Any, TypeVar
+
+from coopnode.catalog.search.index import ListingHits
+from coopnode.common.money import format_milli, format_minor
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.p2p.dialer import load_contact_names
+from coopnode.protocol.catalog import head, records
+from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+from coopnode.storage.tables.catalogs import StreamState
+
+T = TypeVar("T")
+LISTING_FIELDS = (
+    "title",
+    "brand",
+    "category",
+    "text",
+    "attributes",
+    "gtin",
+    "mpn",
+    "variant_of",
+    "unit",
+    "pack_milli",
+    "minimum",
+    "weight_g",
+    "language",
+    "tags",
+    "tax_bp",
+    "tax_included",
+    "price_steps",
+    "url",
+    "picture_urls",
+    "pictures",
+)
+"""Listing fields that are returned unchanged. Price and currency are combined into `price`."""
+PROFILE_FIELDS = ("name", "text", "address", "country", "place", "phone", "email", "url", "languages", "opening_hours")
+DAY_MS = 86_400_000
+MAX_CACHED_LISTINGS = 2_000
+
+_parse_head = lru_cache(maxsize=1_024)(head.decode_head)  # Heads are read far more often than they change.
+
+
+@dataclass(frozen=True, slots=True)
+class StoreVersion:
+    """Identifies a database state. Equal versions imply identical data."""
+
+    change_seq: int
+    item_seq: int
+    block_slot: int
+
+    def __str__(self) -> str:
+        return f"{self.change_seq}.{self.item_seq}.{self.block_slot}"
+
+
+@dataclass(frozen=True, slots=True)
+class _MemberSummary:
+    """A member's public data, without the time-dependent age."""
+
+    data: Json
+    as_of_ms: int | None
+    is_complete: bool
+    is_remote: bool
+    """Whether its listings or stock are not replicated on this node."""
+
+
+@dataclass(slots=True)
+class _CachedState:
+    """Values computed for one database version. Several threads may fill it concurrently."""
+
+    version: StoreVersion
+    names: dict[bytes, str] | None = None
+    signed_at_ms: list[int] | None = None
+    """Head timestamps of the members whose catalogs are fully replicated, oldest first."""
+    remote_count: int = 0
+    """Number of members whose listings are not replicated. Computed together with `signed_at_ms`."""
+    streams: dict[bytes, StreamState | None] = field(default_factory=dict)
+    members: dict[bytes, _MemberSummary] = field(default_factory=dict)
+    listings: dict[tuple[bytes, str], Json] = field(default_factory=dict)
+    extras: dict[str, Any] = field(default_factory=dict)
+    """Values cached by higher layers, by name."""
+
+
+class CatalogCache:
+    """Caches values for the latest database version, shared between `CatalogReader` instances."""
+
+    def __init__(self) -> None:
+        self._state: _CachedState | None = None
+
+    def get_state(self, version: StoreVersion) -> _CachedState:
+        """Return the cached values for *version*, starting empty if the version has changed."""
+        state = self._state
+        if state is None or state.version != version:
+            state = self._state = _CachedState(version)
+        return state
+
+
+class CatalogReader:
+    """Catalog queries for pages, the API and the CLI. Create one per request; it is bound to one snapshot.
+
+    *apply_prices* adds a logged-in member's individual prices to a listing. Without it, only public data is returned.
+    """
+
+    def __init__(
+        self,
+        tx: Transaction,
+        context: NodeContext,
+        cache: CatalogCache | None = None,
+        apply_prices: Callable[[Json], Json] | None = None,
+    ) -> None:
+        self._tx = tx
+        self._context = context
+        self._apply_prices = apply_prices
+        self._now_ms = context.env.now_ms()
+        membership = context.membership
+        block_slot = -1 if membership is None else membership.roster.slot
+        self.version = StoreVersion(tx.catalogs.get_last_change_seq(), tx.gossip_items.get_last_seq(), block_slot)
+        self._cache = (cache or CatalogCache()).get_state(self.version)
+
+    @property
+    def is_personalized(self) -> bool:
+        """Whether results contain prices that only this node's member may see."""
+        return self._apply_prices is not None
+
+    def personalize(self, listing: Json) -> Json:
+        """Return a listing with the viewer's individual prices, if any."""
+        return listing if self._apply_prices is None else self._apply_prices(listing)
+
+    def get_or_compute(self, name: str, compute: Callable[[], T]) -> T:
+        """Return the result of *compute*, cached under *name* for this database version."""
+        if name not in self._cache.extras:
+            self._cache.extras[name] = compute()
+        value: T = self._cache.extras[name]
+        return value
+
+    def build_search_page(self, hits: ListingHits, limit: int, offset: int) -> Json:
+        """Return one page of search results."""
+        self._tx.catalogs.prefetch_listings((hit.member_id, hit.sku) for hit in hits.hits)
+        listings = [listing for hit in hits.hits if (listing := self.get_listing(hit.member_id, hit.sku)) is not None]
+        return {
+            "total": hits.total,
+            "limit": limit,
+            "offset": offset,
+            "listings": listings,
+            "coverage": self.get_coverage(),
+        }
+
+    def get_listing(self, member_id: bytes, sku: str) -> Json | None:
+        """Return a listing with its stock, or None if it is missing or invalid."""
+        cache_key = (member_id, sku)
+        listing = self._cache.listings.get(cache_key)
+        if listing is None:
+            listing = self._load_listing(member_id, sku)
+            if listing is None:
+                return None
+            if len(self._cache.listings) >= MAX_CACHED_LISTINGS:
+                self._cache.listings.clear()
+            self._cache.listings[cache_key] = listing
+        return self.personalize(self._add_ages(listing))
+
+    def list_listings_after(self, member_id: bytes, key_hash: bytes) -> tuple[list[Json], bytes | None]:
+        """Return the next batch of a member's listings and the cursor after it, which is None at the end.
+
+        Listings are ordered by the SHA-256 of their keys, so the order is stable under inserts and deletes.
+        """
+        head, stream, cursor_hex = self._get_head(member_id), StreamId(member_id, STREAM_PUBLIC), key_hash.hex()
+        prefixes = () if head is None else self._tx.catalogs.list_chunk_prefixes(stream, LISTING)
+        for prefix in prefixes:
+            if head is None or prefix < cursor_hex[: len(prefix)]:
+                continue
+            rows = self._tx.catalogs.get_records_by_prefix(stream, LISTING, prefix)
+            remaining = [(key, value) for key, value in rows if sha256(key).digest() > key_hash]
+            if remaining:
+                listings = (self._decode_row(head, key, value) for key, value in remaining)
+                return [listing for listing in listings if listing is not None], sha256(remaining[-1][0]).digest()
+        return [], None
+
+    def list_skus_by_hash_prefix(self, member_id: bytes, hash_prefix: str) -> list[str]:
+        """Return the SKUs of a member's listings whose hex key hash starts with *hash_prefix*."""
+        if self._get_head(member_id) is None:
+            return []
+        stream = StreamId(member_id, STREAM_PUBLIC)
+        prefixes = self._tx.catalogs.list_chunk_prefixes(stream, LISTING)
+        overlapping = (
+            prefix for prefix in prefixes if prefix.startswith(hash_prefix) or hash_prefix.startswith(prefix)
+        )
+        keys = (
+            key for prefix in overlapping for key, _ in self._tx.catalogs.get_records_by_prefix(stream, LISTING, prefix)
+        )
+        return [
+            sku
+            for key in keys
+            if sha256(key).hexdigest().startswith(hash_prefix) and (sku := parse_sku(key)) is not None
+        ]
+
+    def decode_listing(self, head: SignedHead, sku: str, listing: bytes, stock: bytes | None) -> Json | None:
+        """Build a listing from encoded records, such as those from another node, or return None if it is invalid.
+
+        The caller must have verified the records against *head*.
+        """
+        listing_record = _decode_record(LISTING, records.make_listing_key(sku), listing)
+        if listing_record is None:
+            return None
+        stock_record = None if stock is None else _decode_record(STOCK, records.make_stock_key(sku), stock)
+        return self._add_ages(self._format_listing(head, sku, listing_record, stock_record))
+
+    def _add_ages(self, listing: Json) -> Json:
+        stock = [entry | {"age_s": self._compute_age_s(entry["said_ms"])} for entry in listing["stock"]]
+        return listing | {"stock": stock, "age_s": self._compute_age_s(listing["as_of_ms"])}
+
+    def list_members(self, limit: int | None = None, offset: int = 0) -> list[Json]:
+        """Return members sorted by name, with the replication status of their catalogs."""
+        membership = self._context.membership
+        if membership is None:
+            return []
+        member_ids = sorted(
+            membership.roster.current, key=lambda member_id: (self.get_member_name(member_id).casefold(), member_id)
+        )
+        return [
+            self.get_member(member_id) for member_id in member_ids[offset : None if limit is None else offset + limit]
+        ]
+
+    def get_member(self, member_id: bytes) -> Json:
+        """Return a member's name, profile, replication status and catalog age."""
+        summary = self._get_member_summary(member_id)
+        return summary.data | {"age_s": None if summary.as_of_ms is None else self._compute_age_s(summary.as_of_ms)}
+
+    def get_member_name(self, member_id: bytes) -> str:
+        """Return a member's name, or a prefix of its ID if the name is unknown."""
+        if self._cache.names is None:
+            self._cache.names = load_contact_names(self._tx)
+        name = self._cache.names.get(member_id)
+        if name is None and member_id == self._context.member_id:
+            name = self._context.config.name
+        return name or member_id.hex()[:12]
+
+    def get_coverage(self) -> Json:
+        """Return how much of the co-op's catalog is replicated, and therefore searchable, on this node."""
+        membership = self._context.membership
+        member_ids = () if membership is None else membership.roster.current
+        if self._cache.signed_at_ms is None:
+            summaries = [self._get_member_summary(member_id) for member_id in member_ids]
+            self._cache.remote_count = sum(summary.is_remote for summary in summaries)
+            self._cache.signed_at_ms = sorted(
+                summary.as_of_ms for summary in summaries if summary.is_complete and summary.as_of_ms is not None
+            )
+        return {
+            "members": len(member_ids),
+            "complete": len(self._cache.signed_at_ms),
+            "older_than_a_day": bisect_left(self._cache.signed_at_ms, self._now_ms - DAY_MS),
+            "replica": self._context.scope.replica.value,
+            "not_kept": self._cache.remote_count,
+        }
+
+    def is_remote(self, member_id: bytes) -> bool:
+        """Return whether a member's listings or stock are not replicated on this node."""
+        return self._get_member_summary(member_id).is_remote
+
+    def _get_member_summary(self, member_id: bytes) -> _MemberSummary:
+        summary = self._cache.members.get(member_id)
+        if summary is None:
+            summary = self._cache.members[member_id] = self._load_member_summary(member_id)
+        return summary
+
+    def _load_member_summary(self, member_id: bytes) -> _MemberSummary:
+        stream = StreamId(member_id, STREAM_PUBLIC)
+        stream_state = self._tx.catalogs.get_stream(stream)
+        head = None if stream_state is None or stream_state.head is None else _parse_head(stream_state.head)
+        summaries = {} if stream_state is None or stream_state.head is None else stream_state.local_summaries
+        latest = self._tx.gossip_items.get_by_slot(ItemKind.HEAD, stream.member_id + bytes([stream.number]))
+        latest_head = None if latest is None else _parse_head(latest)
+        remote_collections = {} if stream_state is None or stream_state.head is None else stream_state.remote_summaries
+        complete = (
+            latest is not None and stream_state is not None and stream_state.head == latest and not remote_collections
+        )
+        as_of_ms = None if head is None else head.signed_at_ms
+        data: Json = {
+            "member": member_id.hex(),
+            "name": self.get_member_name(member_id),
+            "listings": summaries[LISTING].count if LISTING in summaries else 0,
+            "records": sum(summary.count for summary in summaries.values()),
+            "signed_records": None if latest_head is None else latest_head.record_count,
+            "elsewhere": sorted(remote_collections),
+            "state_root": None if head is None else head.state_root.hex(),
+            "as_of_ms": as_of_ms,
+            "complete": complete,
+            "profile": {} if head is None else self._get_profile(stream),
+        }
+        # A catalog that has not arrived yet counts as remote only if this node will never fetch it.
+        is_out_of_scope = (
+            head is None
+            and latest_head is not None
+            and latest_head.record_count > 0
+            and not self._context.scope.is_replicated(member_id)
+        )
+        return _MemberSummary(
+            data, as_of_ms, complete, is_out_of_scope or not {LISTING, STOCK}.isdisjoint(remote_collections)
+        )
+
+    def _get_head(self, member_id: bytes) -> SignedHead | None:
+        """Return the head of the replicated state, or None if there is none or the member may not sell."""
+        if self._context.membership is None or not self._context.membership.roster.can_sell(member_id):
+            return None
+        stream_state = self._get_stream_state(member_id)
+        return None if stream_state is None or stream_state.head is None else _parse_head(stream_state.head)
+
+    def _get_stream_state(self, member_id: bytes) -> StreamState | None:
+        if member_id not in self._cache.streams:
+            self._cache.streams[member_id] = self._tx.catalogs.get_stream(StreamId(member_id, STREAM_PUBLIC))
+        return self._cache.streams[member_id]
+
+    def _load_listing(self, member_id: bytes, sku: str) -> Json | None:
+        """Load a listing without its ages."""
+        head = self._get_head(member_id)
+        try:
+            key = records.make_listing_key(sku)
+        except ProtocolError:
+            return None
+        stream = StreamId(member_id, STREAM_PUBLIC)
+        listing = None if head is None else self._get_record(stream, LISTING, key)
+        if head is None or listing is None:
+            return None
+        return self._format_listing(head, sku, listing, self._get_record(stream, STOCK, records.make_stock_key(sku)))
+
+    def _format_listing(self, head: SignedHead, sku: str, listing: Json, stock: Json | None) -> Json:
+        """Combine a listing and its stock at the default location, without ages."""
+        return {
+            "member": head.stream.member_id.hex(),
+            "member_name": self.get_member_name(head.stream.member_id),
+            "sku": sku,
+            **_select_fields(listing, LISTING_FIELDS),
+            "price": _format_price(listing),
+            "stock": [] if stock is None else [_format_stock(stock, head)],
+            "as_of_ms": head.signed_at_ms,
+            "state_root": head.state_root.hex(),
+        }
+
+    def _decode_row(self, head: SignedHead, key: bytes, value: bytes) -> Json | None:
+        """Build a listing from its record, or return None if it is invalid."""
+        sku = parse_sku(key)
+        if sku is None:
+            return None
+        stock = self._tx.catalogs.get(head.stream, STOCK, records.make_stock_key(sku))
+        return self.decode_listing(head, sku, value, stock)
+
+    def _get_profile(self, stream: StreamId) -> Json:
+        return _select_fields(self._get_record(stream, PROFILE, PROFILE_KEY) or {}, PROFILE_FIELDS)
+
+    def _get_record(self, stream: StreamId, collection: str, key: bytes) -> Json | None:
+        """Return a decoded record, or None if it is missing or invalid."""
+        stream_state = self._get_stream_state(stream.member_id)
+        value = None if stream_state is None else self._tx.catalogs.get_from_state(stream_state, collection, key)
+        return None if value is None else _decode_record(collection, key, value)
+
+    def _compute_age_s(self, updated_at_ms: int) -> int:
+        return max(0, (self._now_ms - updated_at_ms) // 1000)
+
+
+def _select_fields(record: Mapping[str, Any], names: Iterable[str]) -> Json:
+    """Return the named fields, with image hashes in hex."""
+    selected = {name: record[name] for name in names if name in record}
+    if "pictures" in selected:
+        selected["pictures"] = [digest.hex() for digest in selected["pictures"]]
+    return selected
+
+
+def parse_sku(key: bytes) -> str | None:
+    """Return the SKU of a listing key, or None if the key is invalid."""
+    try:
+        sku = key.decode()
+        records.check_sku(sku)
+    except (UnicodeDecodeError, ProtocolError):
+        return None
+    return sku
+
+
+def _decode_record(collection: str, key: bytes, value: bytes) -> Json | None:
+    try:
+        return records.decode_record(collection, key, value)
+    except ProtocolError:
+        return None
+
+
+def _format_stock(stock: Json, head: SignedHead) -> Json:
+    quantity = stock.get("quantity_milli")
+    return {
+        "location": "",
+        "quantity_milli": quantity,
+        "quantity": None if quantity is None else format_milli(quantity),
+        "available": stock["available"] if quantity is None else quantity > 0,
+        # Cap at the head's timestamp; a future date would otherwise look fresh indefinitely.
+        "said_ms": min(stock["said_ms"], head.signed_at_ms),
+    }
+
+
+def _format_price(listing: Json) -> Json | None:
+    if "price_minor" not in listing:
+        return None
+    return {
+        "minor": listing["price_minor"],
+        "currency": listing["currency"],
+        "text": format_minor(listing["price_minor"], listing["currency"]),
+    }

@@ -1,0 +1,1 @@
+"""Full-text search: the tantivy index, query parsing, ranking and facets."""

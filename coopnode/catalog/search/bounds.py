@@ -1,0 +1,70 @@
+"""Bounds on match counts and scores, estimated from document frequencies without running the query.
+
+Titles whose subject is a query term are rare and outscore almost all other matches, so they are fetched first.
+`max_other_score` is the score above which no other match can rank among them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from coopnode.catalog.search import ranking, tokenizer
+from coopnode.catalog.search.documents import FILTER_TERMS, LABEL, TEXT, TITLE, subject_term
+from coopnode.catalog.search.fuzzy_terms import QueryTerm, TermDictionary, TermForm, TermGroup
+from coopnode.catalog.search.ranking import SCORE_SCALE, RankingWeights
+
+TITLE_LENGTHS = range(1, tokenizer.MAX_TITLE_WORDS + 1)
+UNBOUNDED = 2**63
+
+
+@dataclass(frozen=True, slots=True)
+class MatchBounds:
+    """Estimates for the matches of a query. Recently deleted listings may still be counted."""
+
+    max_other_score: int = 0
+    """Highest possible score of a match whose subject is not a query term."""
+    subject_share: float = 0.0
+    """Approximate share of matches whose subject is a query term."""
+    max_matches: int = UNBOUNDED
+    """Upper bound on the number of matches."""
+
+
+def count_subject_terms(dictionary: TermDictionary, form: TermForm, length: int) -> dict[str, int]:
+    """Return the document frequency of each subject term of *form* for titles of *length* words."""
+    terms = (subject_term(word, length) for word in form.words)
+    return {term: count for term in terms if (count := dictionary.get_doc_frequency(FILTER_TERMS, term))}
+
+
+def estimate_bounds(dictionary: TermDictionary, groups: Sequence[TermGroup], weights: RankingWeights) -> MatchBounds:
+    """Estimate the bounds for a query that requires all terms."""
+    terms = [term for group in groups for term in group.terms]
+    max_other_score, subject_share, max_matches = (
+        weights.together * SCORE_SCALE if len(terms) > 1 else 0,
+        0.0,
+        UNBOUNDED,
+    )
+    for term in terms:
+        counts = []
+        for name, weight in ((TITLE, weights.title), (LABEL, weights.label), (TEXT, weights.text)):
+            percent, count = _get_field_stats(dictionary, term, name)
+            max_other_score += ranking.score_term(weight, percent, len(terms))
+            counts.append(count)
+        subject_count = sum(
+            sum(count_subject_terms(dictionary, form, length).values())
+            for form in term.forms
+            for length in TITLE_LENGTHS
+        )
+        subject_share += subject_count / max(*counts, 1)
+        max_matches = min(max_matches, sum(counts))
+    return MatchBounds(max_other_score, subject_share, max_matches)
+
+
+def _get_field_stats(dictionary: TermDictionary, term: QueryTerm, field: str) -> tuple[int, int]:
+    """Return the highest percentage among a term's forms that occur in a field, and their total document frequency."""
+    best = total = 0
+    for form in term.forms:
+        count = UNBOUNDED if form.max_edits else sum(dictionary.get_doc_frequency(field, word) for word in form.words)
+        if count:
+            best, total = max(best, form.percent), total + count
+    return best, total

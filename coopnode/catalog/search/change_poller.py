@@ -1,0 +1,121 @@
+"""Detects catalog changes by polling the database, for processes that the writer does not notify.
+
+Changes have sequence numbers, so none is missed. Their contents are derived from the deltas retained for delta sync. If
+those do not reach back far enough, as after a large import, chunk IDs are compared instead.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from coopnode.p2p.sync import deltas as sync_deltas
+from coopnode.protocol.catalog import chunks
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.head import StreamId, StreamVersion
+from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
+from coopnode.protocol.encoding import decode
+from coopnode.protocol.limits import MAX_DELTA_BYTES, STREAM_PUBLIC
+from coopnode.storage import Transaction
+from coopnode.storage.tables.catalogs import StreamState
+from coopnode.storage.trie.collections import CollectionChanges
+
+StreamChange = tuple[StreamId, Mapping[str, CollectionChanges], int]
+"""(stream, changes by collection, sequence number)."""
+ChunkOutlines = dict[tuple[StreamId, str], dict[str, tuple[int, int]]]
+MAX_OVERLAY_RECORDS = 100_000
+"""With more individual changes than this, the whole collection is treated as new."""
+
+
+class ChangePoller:
+    """Tracks how far a reader has followed the database."""
+
+    def __init__(self) -> None:
+        self._seq = 0
+        self._versions: dict[StreamId, StreamVersion | None] = {}
+        self._outlines: ChunkOutlines = {}
+        """Chunk outlines at the last comparison. Any later change is in a new chunk or in the overlay."""
+
+    def mark_all_seen(self, tx: Transaction) -> None:
+        """Treat the current state as already seen."""
+        self._seq = tx.catalogs.get_last_change_seq()
+        for stream, head, *_ in tx.catalogs.iter_stream_totals():
+            if stream.number == STREAM_PUBLIC:
+                self._versions[stream] = catalog_head.decode_head(head).version
+                _diff_chunks(tx, stream, self._outlines, self._outlines)
+
+    def poll(self, tx: Transaction) -> list[StreamChange]:
+        """Return the changes since the last poll. A poll that fails does not advance the position."""
+        changes: list[StreamChange] = []
+        versions: dict[StreamId, StreamVersion | None] = {}
+        outlines: ChunkOutlines = {}
+        for stream, seq in tx.catalogs.list_changed_since(self._seq):
+            changed, versions[stream] = self._diff_stream(tx, stream, outlines)
+            changes.append((stream, changed, seq))
+        if changes:
+            self._seq = changes[-1][2]
+            self._versions |= versions
+            self._outlines |= outlines
+        return changes
+
+    def _diff_stream(
+        self, tx: Transaction, stream: StreamId, outlines: ChunkOutlines
+    ) -> tuple[Mapping[str, CollectionChanges], StreamVersion | None]:
+        """Return the changes to a catalog and its current version."""
+        if stream.number != STREAM_PUBLIC:
+            return {}, None
+        before, stream_state = self._versions.get(stream), tx.catalogs.get_stream(stream)
+        if stream_state is None or stream_state.head is None:
+            return _full_rescan_changes(), None
+        current = catalog_head.decode_head(stream_state.head).version
+        if before == current:
+            return {}, current
+        changed = None if before is None else get_changes_since(tx, stream_state, before)
+        return _diff_chunks(tx, stream, self._outlines, outlines) if changed is None else changed, current
+
+
+def get_changes_since(
+    tx: Transaction, stream_state: StreamState, before: StreamVersion
+) -> dict[str, CollectionChanges] | None:
+    """Return the changes since an earlier version, or None if the retained deltas do not cover them."""
+    assert stream_state.head is not None
+    current = catalog_head.decode_head(stream_state.head).version
+    deltas = (
+        tx.catalogs.get_delta_chain(stream_state, current.epoch, before.rev) if before.epoch == current.epoch else []
+    )
+    if not deltas or deltas[-1][0] != current.rev:
+        return None
+    changed: dict[str, CollectionChanges] = {}
+    for _, packed in deltas:
+        for name, ops in chunks.decode_delta(sync_deltas.inflate_segment(decode(packed, 2 * MAX_DELTA_BYTES))).items():
+            put = {key: value for key, value in ops.items() if value is not None}
+            removed = [key for key, value in ops.items() if value is None]
+            changed.setdefault(name, CollectionChanges()).merge(CollectionChanges(put=put, removed=removed))
+    return changed
+
+
+def _diff_chunks(
+    tx: Transaction, stream: StreamId, before: ChunkOutlines, current: ChunkOutlines
+) -> Mapping[str, CollectionChanges]:
+    """Return the changes relative to the chunk outlines *before*, and store the new outlines in *current*."""
+    changed, stream_state = _full_rescan_changes(), tx.catalogs.get_stream(stream)
+    if stream_state is None:
+        return changed
+    for name in (LISTING, STOCK):
+        old = before.get((stream, name))
+        new = current[stream, name] = tx.catalogs.get_chunk_outline(stream_state, name)
+        if old is None or sum(overlay for _, overlay in new.values()) > MAX_OVERLAY_RECORDS:
+            continue
+        rewritten = [prefix for prefix, (chunk_id, _) in new.items() if old.get(prefix, (0, 0))[0] != chunk_id]
+        if (rewritten and name == STOCK) or (not rewritten and old.keys() != new.keys()):
+            continue  # Rescan instead: stock is quick to read, and chunks rarely disappear without a replacement.
+        overlay = list(tx.catalogs.iter_overlay(stream_state, name))
+        changed[name] = CollectionChanges(
+            put={key: value for key, value in overlay if value is not None},
+            removed=[key for key, value in overlay if value is None],
+            rewritten=rewritten,
+        )
+    return changed
+
+
+def _full_rescan_changes() -> dict[str, CollectionChanges]:
+    return {name: CollectionChanges(is_reset=True) for name in (LISTING, STOCK, PROFILE)}

@@ -1,0 +1,270 @@
+"""Tantivy full-text index over all listings.
+
+The index can always be rebuilt from the database, and its query language is never exposed. It records how far it has
+followed the database in a checkpoint document that is replaced in the same commit as the listings, so the two stay
+consistent after a crash.
+
+One thread writes and any number search. A search sees the last complete commit.
+"""
+
+from __future__ import annotations
+
+import shutil
+from array import array
+from bisect import bisect_left
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, TypeVar
+
+import tantivy
+from tantivy import Document, Occur, Query
+
+from coopnode.catalog.models import OfferHit, ProductGrouping, SearchQuery, SearchResults
+from coopnode.catalog.search import documents as search_documents
+from coopnode.catalog.search.documents import CHECKPOINT, FILTER_TERMS, KEY, LISTING_HASH, SELLER
+from coopnode.catalog.search.executor import SearchExecutor
+from coopnode.catalog.search.query_builder import SearchQueryBuilder
+from coopnode.catalog.search.ranking import SCORE_SCALE
+from coopnode.catalog.search.ranking_context import RankingContext
+from coopnode.common.errors import NodeError
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+
+INDEX_FORMAT = "3"
+"""Increment whenever an older index would give wrong results, such as after a schema or normalization change."""
+
+WRITER_HEAP_BYTES = 30_000_000
+WRITER_THREADS = 1
+MAX_RESULT_WINDOW = 10_000
+"""Maximum offset plus limit. Larger result sets need a narrower query or an export."""
+
+Answered = TypeVar("Answered")
+_CHECKPOINT_KEY = b"mark"  # Shorter than a member ID, so it cannot collide with a listing key.
+
+
+@dataclass(frozen=True, slots=True)
+class ListingHit:
+    """A matching listing. Scores are comparable only within one result set."""
+
+    member_id: bytes
+    sku: str
+    score: float
+
+
+@dataclass(frozen=True, slots=True)
+class ListingHits:
+    """One page of hits and the total number of matches."""
+
+    total: int
+    hits: tuple[ListingHit, ...]
+
+
+class CorruptIndexError(Exception):
+    """The index files are unreadable. The next open creates an empty index, which is refilled from the database."""
+
+
+class SearchIndex:
+    """A search index in one directory. Changes become durable and visible on `commit`."""
+
+    def __init__(self, path: Path, *, writable: bool = True) -> None:
+        """Open or create the index at *path*, discarding one that is corrupt or has another format.
+
+        If not *writable*, open the index of a running writer process; only searches and `refresh` are then allowed, and
+        CorruptIndexError is raised if it cannot be read.
+        """
+        self._analyzer = search_documents.build_analyzer()
+        self._schema = search_documents.build_schema()
+        self._directory, self._format_file = path / "tantivy", path / "format"
+        self._writable = writable
+        self.is_corrupt = False
+        """Whether a search has detected corruption, which requires a rebuild."""
+        if writable:
+            self._index, self._checkpoint = self._open_or_create()
+            self._writer = self._index.writer(WRITER_HEAP_BYTES, WRITER_THREADS)
+        else:
+            self._index, self._checkpoint = self._open_read_only(), 0
+        self._builder = self._create_query_builder()
+
+    @property
+    def checkpoint(self) -> int:
+        """The sequence number passed to the last commit, or 0 for a new index."""
+        return self._checkpoint
+
+    @property
+    def segment_count(self) -> int:
+        """Number of segments searched. Tantivy merges them in the background and `refresh` picks up the result."""
+        return int(self._index.searcher().num_segments)
+
+    def add_listings(self, member_id: bytes, records: Iterable[tuple[bytes, bytes]], *, is_new: bool) -> int:
+        """Add a member's listings, given as (key, encoded value), and return the number of malformed ones.
+
+        Values need not be validated, because listings are validated when shown. Existing documents are replaced unless
+        *is_new* guarantees that none of the keys is indexed; skipping the deletes speeds up the initial sync.
+        """
+        if len(member_id) != MEMBER_ID_BYTES:
+            raise ValueError(f"a member id has {MEMBER_ID_BYTES} bytes")
+        seller, malformed_count = member_id.hex(), 0
+        documents: list[tuple[bytes, str]] = []
+        for key, value in records:
+            try:
+                documents.append((key, search_documents.build_document(member_id, seller, key, value)))
+            except ValueError:
+                documents.append((key, ""))
+                malformed_count += 1
+        # Add in one burst. Otherwise Tantivy's thread sleeps after each document, and waking it costs as much as the
+        # work.
+        add = self._writer.add_json
+        for key, document in documents:
+            if not is_new:
+                self._delete(KEY, member_id + key)
+            if document:
+                add(document)
+        return malformed_count
+
+    def remove_listings(self, member_id: bytes, keys: Iterable[bytes]) -> None:
+        """Remove listings of a member. Unknown keys are ignored."""
+        for key in keys:
+            self._delete(KEY, member_id + key)
+
+    def retain_listings(self, member_id: bytes, listing_hashes: Iterable[int]) -> None:
+        """Remove a member's listings whose hashes are not in *listing_hashes*. Sees only committed documents."""
+        retained, searcher = array("Q", sorted(listing_hashes)), self._builder.searcher
+        member_query = self._builder.match_sellers([member_id.hex()])
+        for bucket in range(
+            search_documents.BUCKET_COUNT
+        ):  # One bucket at a time: a member may have millions of listings.
+            bucket_query = Query.term_query(self._schema, FILTER_TERMS, search_documents.bucket_term(bucket), "basic")
+            query = Query.boolean_query(
+                [(Occur.Must, Query.const_score_query(clause, 0)) for clause in (member_query, bucket_query)]
+            )
+            count = searcher.search(query, 1).count  # type: ignore[attr-defined]
+            addresses = [address for _, address in searcher.search(query, max(count, 1), count=False).hits]
+            indexed_hashes: Any = searcher.fast_field_values(
+                LISTING_HASH, addresses
+            )  # Integers, according to the schema.
+            for listing_hash, address in zip(indexed_hashes, addresses, strict=True):
+                position = bisect_left(retained, listing_hash)
+                if position == len(retained) or retained[position] != listing_hash:
+                    self._delete(KEY, bytes(searcher.doc(address)[KEY][0]))
+
+    def remove_member(self, member_id: bytes) -> None:
+        """Remove all listings of a member."""
+        self._delete(SELLER, member_id.hex())
+
+    def commit(self, checkpoint: int) -> None:
+        """Atomically make all pending changes and the new *checkpoint* durable and visible."""
+        self._delete(KEY, _CHECKPOINT_KEY)
+        document = Document()
+        document.add_bytes(KEY, _CHECKPOINT_KEY)
+        document.add_unsigned(CHECKPOINT, checkpoint)
+        self._writer.add_document(document)
+        self._writer.commit()
+        self.refresh()
+        self._checkpoint = checkpoint
+
+    def refresh(self) -> None:
+        """Reload the searcher to pick up merged segments and release the old files."""
+        self._index.reload()
+        self._builder = self._create_query_builder()
+
+    def close(self) -> None:
+        """Release the directory, discarding uncommitted changes."""
+        if self._writable:
+            self._writer.wait_merging_threads()
+
+    def search(self, text: str, limit: int = 20, offset: int = 0) -> ListingHits:
+        """Return ungrouped listings that match *text*. Any string is valid, and an empty one matches everything.
+
+        Raises CorruptIndexError if the index files are unreadable.
+        """
+        first, last = max(offset, 0), min(max(offset, 0) + max(limit, 0), MAX_RESULT_WINDOW)
+
+        def run_search(builder: SearchQueryBuilder) -> ListingHits:
+            total, top = SearchExecutor(
+                builder, SearchQuery(text, grouping=ProductGrouping.NONE, facets=False), RankingContext()
+            ).find_top_hits(last)
+            keys = [
+                (row, bytes(builder.searcher.doc(top.addresses[row.address_index])[KEY][0]))
+                for row in top.rows[first:last]
+            ]
+            hits = (
+                ListingHit(key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode(), -row.sort_value / SCORE_SCALE)
+                for row, key in keys
+            )
+            return ListingHits(total, tuple(hits))
+
+        return self._run_guarded(run_search)
+
+    def search_products(self, search: SearchQuery, ranking_context: RankingContext) -> SearchResults:
+        """Return one page of products. Raises InvalidInputError for a malformed cursor, or CorruptIndexError."""
+        return self._run_guarded(lambda builder: SearchExecutor(builder, search, ranking_context).execute())
+
+    def find_offers(
+        self, product_id: int, search: SearchQuery, ranking_context: RankingContext
+    ) -> tuple[OfferHit, ...]:
+        """Return all offers of the product with this ID."""
+        return self._run_guarded(
+            lambda builder: SearchExecutor(builder, search, ranking_context).find_offers(product_id)
+        )
+
+    def _run_guarded(self, run_search: Callable[[SearchQueryBuilder], Answered]) -> Answered:
+        try:
+            return run_search(self._builder)
+        except BaseException as error:
+            if isinstance(error, NodeError) or not _is_corruption_error(error):
+                raise
+            self.is_corrupt = True
+            if self._writable:
+                self._format_file.unlink(missing_ok=True)
+            raise CorruptIndexError(
+                "The search index cannot be read. It is built anew: try again in a minute."
+            ) from error
+
+    def _create_query_builder(self) -> SearchQueryBuilder:
+        return SearchQueryBuilder(self._index.searcher(), self._schema, self._analyzer)
+
+    def _delete(self, field: str, value: bytes | str) -> None:
+        self._writer.delete_documents_by_query(Query.term_query(self._schema, field, value, "basic"))
+
+    def _open_or_create(self) -> tuple[tantivy.Index, int]:
+        try:
+            if self._format_file.read_text() == INDEX_FORMAT:
+                index = self._open()
+                return index, _read_checkpoint(index.searcher(), self._schema)
+        except BaseException as error:
+            if not _is_corruption_error(error):
+                raise
+        # Remove the format file first and write it last, so that a crash in between leaves an index marked invalid.
+        self._format_file.unlink(missing_ok=True)
+        shutil.rmtree(self._directory, ignore_errors=True)
+        self._directory.mkdir(parents=True)
+        index = self._open()
+        self._format_file.write_text(INDEX_FORMAT)
+        return index, 0
+
+    def _open_read_only(self) -> tantivy.Index:
+        try:
+            if self._format_file.read_text() == INDEX_FORMAT:
+                return self._open()
+        except (OSError, ValueError) as error:
+            raise CorruptIndexError("The search index cannot be read.") from error
+        raise CorruptIndexError("The search index is of another format.")
+
+    def _open(self) -> tantivy.Index:
+        index = tantivy.Index(self._schema, str(self._directory))
+        index.config_reader("manual")  # commit() reloads explicitly, so no thread has to watch the directory.
+        index.reload()
+        return index
+
+
+def _is_corruption_error(error: BaseException) -> bool:
+    # A Rust panic is not an Exception subclass, and its class cannot be imported.
+    return isinstance(error, OSError | ValueError | RuntimeError) or type(error).__name__ == "PanicException"
+
+
+def _read_checkpoint(searcher: tantivy.Searcher, schema: tantivy.Schema) -> int:
+    """Return the checkpoint. Also reads a listing, so that most corruption is detected at startup."""
+    for _, address in searcher.search(Query.all_query(), 2).hits:
+        searcher.doc(address)
+    result = searcher.search(Query.term_query(schema, KEY, _CHECKPOINT_KEY, "basic"), 1)
+    return int(searcher.doc(result.hits[0][1])[CHECKPOINT][0]) if result.hits else 0

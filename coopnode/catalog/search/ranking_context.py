@@ -1,0 +1,51 @@
+"""Ranking inputs from outside the index: voted weights, the daily tie-break seed and seller signals.
+
+Plain values, filled in by `seller_signals` and `search_service`.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from coopnode.catalog.search import ranking
+from coopnode.catalog.search.ranking import RankingWeights
+
+
+@dataclass(frozen=True, slots=True)
+class SellerSignals:
+    """Properties of a seller that affect ranking and filtering for one search."""
+
+    distance_m: int | None = None
+    age_ms: int | None = None
+    """Time since the seller last confirmed its catalog."""
+    criteria: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class RankingContext:
+    """Everything a search needs besides the index. Member IDs are in hex."""
+
+    weights: RankingWeights = ranking.DEFAULT_WEIGHTS
+    seed: int = 0
+    sellers: Mapping[str, SellerSignals] = field(default_factory=dict)
+    sellers_by_score: Mapping[int, Sequence[str]] | None = None
+    """Sellers grouped by their criteria and freshness score, if precomputed."""
+    hidden: frozenset[str] = frozenset()
+    """Sellers that are currently not allowed to sell."""
+    is_in_stock: Callable[[int], bool] = bool
+    """Returns whether a listing is in stock, given its listing hash."""
+    get_listing: Callable[[bytes, str], Mapping[str, Any] | None] = lambda *_: None
+    """Returns a listing by member ID and SKU. Used only for score explanations."""
+
+
+def group_sellers_by_score(
+    weights: RankingWeights, sellers: Mapping[str, tuple[int, int | None, int | None, int]]
+) -> Mapping[int, Sequence[str]]:
+    """Group sellers by their seller score, given each seller's scoring inputs."""
+    groups: dict[int, list[str]] = defaultdict(list)
+    for seller, features in sellers.items():
+        groups[sum(ranking.score_seller(weights, *features))].append(seller)
+    return groups

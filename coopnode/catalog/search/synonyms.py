@@ -1,0 +1,256 @@
+"""Multilingual thesaurus of everyday products: "bread rolls", "Brötchen", "Semmeln", "petits pains".
+
+Text is segmented by longest match, so "oat milk" is one concept and not a kind of milk. The data is in `synonyms.txt` and
+`qualities.txt`, whose headers describe the format.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cache
+from itertools import chain
+from pathlib import Path
+
+from coopnode.catalog.search import tokenizer
+from coopnode.catalog.search.stemming import LANGUAGES, stem_word
+
+DATA_DIRECTORY = Path(__file__).parent
+STOP_WORDS = frozenset(
+    tokenizer.split_words("a and au aux avec d de des du en et for fur l la le les mit of s und von with")
+)
+"""Ignored words, so that "huile d'olive" equals "huile olive". "The" is not included: it is French for tea."""
+_MAX_NAME_WORDS = 5
+"""Maximum number of words in a name, not counting stop words."""
+_LINKING_ELEMENTS = ("", "s", "n", "en", "es", "e", "er")
+"""Linking elements in German compounds, as in "Bienenhonig" and "Rindergulasch"."""
+_MIN_COMPONENT_LENGTH = 3
+_MIN_UNAMBIGUOUS_LENGTH = 5
+"""A known suffix of this length is split off even if the rest of the compound is unknown."""
+
+
+@dataclass(frozen=True, slots=True)
+class ConceptName:
+    """One name of a concept."""
+
+    concept: int
+    text: str
+    """Original spelling."""
+    words: tuple[str, ...]
+    """Folded words without stop words."""
+    language: str
+    is_language_specific: bool
+    """Whether the name means something else in other languages."""
+
+
+@dataclass(frozen=True, slots=True)
+class ConceptPhrase:
+    """A sequence of words and the concepts it may refer to."""
+
+    words: tuple[str, ...]
+    names: tuple[ConceptName, ...] = ()
+    """Empty if the words are not in the thesaurus."""
+    is_qualifier: bool = False
+    """Whether the words describe a property of a product rather than name it."""
+
+    @property
+    def concepts(self) -> frozenset[int]:
+        """The IDs of the concepts that the phrase may refer to."""
+        return frozenset(name.concept for name in self.names)
+
+
+class ProductThesaurus:
+    """Concepts and their names. Concept IDs are valid only within this process."""
+
+    def __init__(self, products_text: str, qualifiers_text: str) -> None:
+        """Parse the product and qualifier lists. Raises ValueError for a malformed line."""
+        self._narrower: dict[int, frozenset[int]] = {}
+        self._names: dict[int, tuple[ConceptName, ...]] = {}
+        self._exclusive: dict[int, frozenset[int]] = {}
+        self._names_by_stems: dict[str, dict[tuple[str, ...], tuple[ConceptName, ...]]] = {
+            language: {} for language in LANGUAGES
+        }
+        self._max_lengths: dict[str, dict[str, int]] = {language: {} for language in LANGUAGES}
+        self._compound_cache: dict[str, tuple[ConceptPhrase, ...]] = {}
+        rows = list(_iter_rows(products_text))
+        self._add_concepts(row for _, row in rows)
+        self._build_hierarchy([row for _, row in rows])
+        self._first_qualifier = len(self._names)
+        qualifier_rows = list(_iter_rows(qualifiers_text))
+        self._add_concepts(row for _, row in qualifier_rows)
+        paragraphs: dict[int, set[int]] = defaultdict(set)
+        for concept, (paragraph, _) in enumerate(qualifier_rows, self._first_qualifier):
+            paragraphs[paragraph].add(concept)
+        for group in paragraphs.values():
+            self._exclusive |= {concept: frozenset(group - {concept}) for concept in group}
+        for name in chain.from_iterable(self._names.values()):
+            key = tuple(stem_word(word, name.language) for word in name.words)
+            names_by_stems = self._names_by_stems[name.language]
+            names_by_stems[key] = (*names_by_stems.get(key, ()), name)
+            max_lengths = self._max_lengths[name.language]
+            max_lengths[key[0]] = max(max_lengths.get(key[0], 0), len(key))
+
+    def segment(self, tokens: Sequence[str], language: str | None = None) -> tuple[ConceptPhrase, ...]:
+        """Segment folded words into phrases.
+
+        *language* is a listing's language, "" if that is unknown, or None for a user's query. Queries match names in
+        any language. Listings in an unknown language match only unambiguous names.
+        """
+        positions = [position for position, word in enumerate(tokens) if word not in STOP_WORDS]
+        languages = (language,) if language in LANGUAGES else tuple(LANGUAGES)
+        allow_language_specific = language is None or language in LANGUAGES
+        phrases: list[ConceptPhrase] = []
+        start = 0
+        while start < len(positions):
+            names: tuple[ConceptName, ...] = ()
+            length = min(
+                max(
+                    self._get_max_name_length(tokens[positions[start]], candidate_language)
+                    for candidate_language in languages
+                ),
+                len(positions) - start,
+            )
+            while length and not names:
+                window = [tokens[position] for position in positions[start : start + length]]
+                candidates = (
+                    name for candidate_language in languages for name in self._look_up_names(window, candidate_language)
+                )
+                names = tuple(name for name in candidates if allow_language_specific or not name.is_language_specific)
+                length -= not names
+            length = max(length, 1)
+            phrase_words = tuple(tokens[positions[start] : positions[start + length - 1] + 1])
+            if names or "de" not in languages:
+                phrases.append(self._make_phrase(phrase_words, _select_closest_names(names, phrase_words)))
+            else:
+                phrases += self._split_compound_cached(phrase_words[0])
+            start += length
+        return tuple(phrases)
+
+    def get_narrower_concepts(self, concepts: Iterable[int]) -> frozenset[int]:
+        """Return the given concepts and all narrower ones."""
+        return frozenset().union(*(self._narrower.get(concept, frozenset((concept,))) for concept in concepts))
+
+    def __contains__(self, concept: object) -> bool:
+        """Return whether a concept with this ID exists."""
+        return concept in self._names
+
+    def iter_names(self, concepts: Iterable[int]) -> Iterator[ConceptName]:
+        """Yield all names of the given concepts."""
+        for concept in sorted(concepts):
+            yield from self._names[concept]
+
+    def get_exclusive_qualifiers(self, qualifiers: Iterable[int]) -> frozenset[int]:
+        """Return the qualifiers that are mutually exclusive with the given ones."""
+        return frozenset().union(*(self._exclusive.get(concept, frozenset()) for concept in qualifiers))
+
+    def _add_concepts(self, rows: Iterable[Sequence[str]]) -> None:
+        for columns in rows:
+            concept = len(self._names)
+            self._names[concept] = tuple(
+                _parse_name(concept, text.strip(), language)
+                for language, column in zip(LANGUAGES, columns, strict=False)
+                for text in column.split(",")
+            )
+
+    def _build_hierarchy(self, rows: Sequence[Sequence[str]]) -> None:
+        """Compute the transitive closure of the narrower concepts listed in the last column."""
+        ids_by_name = {self._names[concept][0].text: concept for concept in range(len(rows))}
+        children: dict[int, tuple[int, ...]] = {}
+        for concept, columns in enumerate(rows):
+            child_names = [child_name.strip() for child_name in columns[3].split(",")] if len(columns) > 3 else []
+            if unknown := [child_name for child_name in child_names if child_name not in ids_by_name]:
+                raise ValueError(f"{columns[0].strip()!r} has kinds that no line begins with: {', '.join(unknown)}")
+            children[concept] = tuple(ids_by_name[child_name] for child_name in child_names)
+        for concept in children:
+            descendants, pending = {concept}, [concept]
+            while pending:
+                new = set(children[pending.pop()]) - descendants
+                descendants |= new
+                pending += new
+            self._narrower[concept] = frozenset(descendants)
+
+    def _get_max_name_length(self, word: str, language: str) -> int:
+        """Return the word count of the longest name that starts with *word*."""
+        return self._max_lengths[language].get(stem_word(word, language), 0)
+
+    def _look_up_names(self, window: Sequence[str], language: str) -> tuple[ConceptName, ...]:
+        return self._names_by_stems[language].get(tuple([stem_word(word, language) for word in window]), ())
+
+    def _make_phrase(self, tokens: tuple[str, ...], names: tuple[ConceptName, ...]) -> ConceptPhrase:
+        return ConceptPhrase(
+            tokens, names, bool(names) and all(name.concept >= self._first_qualifier for name in names)
+        )
+
+    def _split_compound_cached(self, word: str) -> tuple[ConceptPhrase, ...]:
+        """Split a German compound whose last component is known: "dinkelbrot" becomes "dinkel" and "brot"."""
+        phrases = self._compound_cache.get(word)
+        if phrases is None:
+            if len(self._compound_cache) >= 10_000:
+                self._compound_cache.clear()
+            phrases = self._compound_cache[word] = self._split_compound(word)
+        return phrases
+
+    def _split_compound(self, word: str) -> tuple[ConceptPhrase, ...]:
+        german = self._names_by_stems["de"]
+        fallback: tuple[ConceptPhrase, ...] = (ConceptPhrase((word,)),)
+        for cut in range(_MIN_COMPONENT_LENGTH, len(word) - _MIN_COMPONENT_LENGTH + 1):
+            end = german.get((stem_word(word[cut:], "de"),))
+            if not end:
+                continue
+            last = self._make_phrase((word[cut:],), end)
+            for linking_element in _LINKING_ELEMENTS:
+                start = word[:cut].removesuffix(linking_element)
+                if len(start) >= _MIN_COMPONENT_LENGTH and (first := german.get((stem_word(start, "de"),))):
+                    return self._make_phrase((word[:cut],), first), last
+            if len(word) - cut >= _MIN_UNAMBIGUOUS_LENGTH and len(fallback) == 1:
+                fallback = (ConceptPhrase((word[:cut],)), last)
+        return fallback
+
+
+@cache
+def load_thesaurus() -> ProductThesaurus:
+    """Return the bundled thesaurus. The first call takes about 0.1 s."""
+    return ProductThesaurus(*((DATA_DIRECTORY / name).read_text("utf-8") for name in ("synonyms.txt", "qualities.txt")))
+
+
+def _select_closest_names(names: tuple[ConceptName, ...], tokens: Sequence[str]) -> tuple[ConceptName, ...]:
+    """Among names with equal stems, return those closest to the input, so that "fraises" does not match "frais"."""
+    if len(names) < 2:
+        return names
+    content_words = [word for word in tokens if word not in STOP_WORDS]
+    costs = [sum(map(_suffix_distance, name.words, content_words)) for name in names]
+    min_cost = min(costs)
+    return tuple(name for name, cost in zip(names, costs, strict=True) if cost == min_cost)
+
+
+def _suffix_distance(name: str, word: str) -> int:
+    """Return the distance between a word and a name. An extra suffix on the word costs less than a missing one."""
+    shared = next(
+        (index for index, (name_char, word_char) in enumerate(zip(name, word, strict=False)) if name_char != word_char),
+        None,
+    )
+    if shared is None:
+        shared = min(len(name), len(word))
+    return 2 * (len(name) - shared) + len(word) - shared
+
+
+def _iter_rows(text: str) -> Iterator[tuple[int, list[str]]]:
+    """Yield (paragraph number, columns) for each data line."""
+    paragraph = 0
+    for line in text.splitlines():
+        if not line.strip():
+            paragraph += 1
+        elif not line.startswith("#"):
+            columns = line.split("|")
+            if not len(LANGUAGES) <= len(columns) <= len(LANGUAGES) + 1:
+                raise ValueError(f"a thing has its names in {len(LANGUAGES)} languages, and perhaps kinds: {line!r}")
+            yield paragraph, columns
+
+
+def _parse_name(concept: int, text: str, language: str) -> ConceptName:
+    plain = text.removeprefix("~")
+    tokens = tuple(word for word in tokenizer.split_words(tokenizer.fold_text(plain)) if word not in STOP_WORDS)
+    if not 0 < len(tokens) <= _MAX_NAME_WORDS:
+        raise ValueError(f"a name has one to {_MAX_NAME_WORDS} words: {text!r}")
+    return ConceptName(concept, plain, tokens, language, plain != text)

@@ -1,0 +1,122 @@
+"""Text normalization and tokenization, applied identically to listings and queries.
+
+Letters lose case and diacritics (Müller = MULLER), product codes lose separators (978-3-16 = 978316), and numbers are
+split from units (5kg = 5 kg).
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+
+MAX_QUERY_CHARS = 500
+MAX_QUERY_TOKENS = 16
+"""Further query tokens are ignored, which bounds the cost of a search."""
+MAX_TITLE_WORDS = 8
+"""Title lengths are capped at this many words for scoring."""
+
+_DIACRITICS = re.compile(
+    "[\u0300-\u036f]+"
+)  # Latin, Greek and Cyrillic diacritics only. In other scripts, combining marks are letters.
+_TRANSLITERATIONS = str.maketrans(
+    {"æ": "ae", "ð": "d", "đ": "d", "ħ": "h", "ı": "i", "ł": "l", "ŋ": "n", "ø": "o", "œ": "oe", "ŧ": "t", "þ": "th"}
+)  # Letters that have no Unicode decomposition but a customary ASCII spelling.
+_IDEOGRAPHS = re.compile("([\u3041-\u30ff\u3400-\u9fff\uf900-\ufaff])")
+_NON_ALPHANUMERIC = bytes(byte for byte in range(128) if not chr(byte).isalnum())
+_GTIN_LENGTHS = (8, 12, 13, 14)
+_UNIT_PATTERN = re.compile(r"(\d)([a-z])")
+_DIMENSION_PATTERN = re.compile(r"\bx(\d)")
+_WORD_PATTERN = re.compile(r"[^\W_]+")
+_LENGTH_SUFFIXES = [f"#{number}" for number in range(MAX_TITLE_WORDS + 1)]
+_DETAILS_PATTERN = re.compile(r"[^\w \-'&.%]|\d| - ")
+"""Matches where the details of a title begin."""
+
+
+def fold_text(text: str) -> str:
+    """Remove case, diacritics and compatibility forms from *text*.
+
+    Han and kana are written without spaces, so each character becomes a separate word.
+    """
+    if text.isascii():
+        return text.lower()
+    plain = _DIACRITICS.sub("", unicodedata.normalize("NFKD", text.casefold()))
+    if plain.isascii():
+        return plain
+    return _IDEOGRAPHS.sub(r" \1 ", unicodedata.normalize("NFC", plain.translate(_TRANSLITERATIONS)))
+
+
+def fold_title(text: str) -> str:
+    """Fold a title and split numbers from following letters: "M6x20 2.5kg" becomes "m6 x 20 2.5 kg"."""
+    folded = fold_text(text)
+    if is_alphabetic(folded):
+        return folded
+    separated = _UNIT_PATTERN.sub(r"\1 \2", folded)
+    return folded if separated == folded else _DIMENSION_PATTERN.sub(r"x \1", separated)
+
+
+def split_words(text: str) -> list[str]:
+    """Split folded text into words as the index does, except for the combining marks of some scripts."""
+    return _WORD_PATTERN.findall(text)
+
+
+def is_alphabetic(title: str) -> bool:
+    """Return whether a title has only letters and spaces. This is a fast check that it contains no sizes."""
+    return title.replace(" ", "").isalpha()
+
+
+def count_title_words(title: str) -> int:
+    """Return the word count of a folded title, capped at MAX_TITLE_WORDS."""
+    count = title.count(" ") + 1
+    return count if count < MAX_TITLE_WORDS else MAX_TITLE_WORDS
+
+
+def append_title_length(word: str, length: int) -> str:
+    """Append the title's word count to a word, so that one index term encodes both subject and length."""
+    return word + _LENGTH_SUFFIXES[length]
+
+
+def strip_details(title: str) -> str:
+    """Return a folded title without trailing details, such as sizes or text after a comma."""
+    details = None if is_alphabetic(title) else _DETAILS_PATTERN.search(title, 2)
+    if details is None:
+        return title
+    # A digit may end a word ("m8"); the whole word is then a detail.
+    before = title[: details.start()].rpartition(" ")[0] if details.group().isdigit() else title[: details.start()]
+    return before.strip() or title
+
+
+def extract_subject(title: str) -> str:
+    """Return the head noun of a folded title: the last word before the details.
+
+    This suits English and German. French often puts it first, which only costs a few points.
+    """
+    parts = strip_details(title).rsplit(None, 1)  # Split on any whitespace, since the result must be a single token.
+    return parts[-1].strip(".'&%-") if parts else ""
+
+
+def normalize_code(text: str) -> str:
+    """Reduce a product code to lowercase letters and digits. The result may be empty."""
+    if text.isascii():
+        return (
+            text.lower().encode().translate(None, _NON_ALPHANUMERIC).decode()
+        )  # bytes.translate deletes characters faster than str.translate.
+    return "".join(filter(str.isalnum, fold_text(text)))
+
+
+def normalize_sku_key(key: bytes) -> str:
+    """Return the normalized code of a listing key. Raises UnicodeDecodeError if the key is not UTF-8."""
+    # Fast path: most SKUs are alphanumeric.
+    return key.lower().decode() if key.isalnum() else normalize_code(key.decode())
+
+
+def normalize_gtin(gtin: str) -> str:
+    """Strip leading zeros, so that the 12-, 13- and 14-digit forms of a GTIN are equal."""
+    return gtin.lstrip("0")
+
+
+def get_candidate_codes(text: str) -> tuple[str, ...]:
+    """Return the normalized product codes that *text* could be."""
+    code = normalize_code(text)
+    if len(code) in _GTIN_LENGTHS and code.isascii() and code.isdigit():
+        return tuple(dict.fromkeys(filter(None, (code, normalize_gtin(code)))))
+    return (code,) if code else ()

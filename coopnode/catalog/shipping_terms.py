@@ -1,0 +1,104 @@
+"""Members' shipping terms, read from `policy` records of kind `delivery`.
+
+A method is offered only to buyers it reaches, and applies only to goods in its currency. Amounts are in minor units.
+See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import POLICY
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_KEY_BYTES, STREAM_PUBLIC
+from coopnode.storage import Transaction
+
+DELIVERY = "delivery"
+_PREFIX = b"delivery/"
+
+
+@dataclass(frozen=True, slots=True)
+class ShippingTerms:
+    """The fee and coverage of one shipping method."""
+
+    key: bytes
+    name: str
+    fee_minor: int
+    currency: str
+    free_from_minor: int | None = None
+    minimum_minor: int = 0
+    within_m: int | None = None
+    countries: tuple[str, ...] = ()
+    days: tuple[int, int] | None = None
+
+    def can_ship_to(self, distance_m: int | None, country: str, seller_country: str) -> bool:
+        """Return whether the method reaches a buyer at this distance in *country*.
+
+        An unknown country is accepted; an unknown distance is not if the method has a radius.
+        """
+        if self.within_m is not None and (distance_m is None or distance_m > self.within_m):
+            return False
+        destinations = self.countries or ((seller_country,) if seller_country else ())
+        return not country or not destinations or country in destinations
+
+    def to_json(self) -> Json:
+        """Return the terms as JSON with formatted amounts."""
+
+        def format_amount(price_minor: int | None) -> str | None:
+            return None if price_minor is None else format_minor(price_minor, self.currency)
+
+        return {
+            "name": self.name,
+            "fee_minor": self.fee_minor,
+            "fee": format_amount(self.fee_minor),
+            "free_from": format_amount(self.free_from_minor),
+            "minimum": format_amount(self.minimum_minor or None),
+            "currency": self.currency,
+            "within_m": self.within_m,
+            "countries": list(self.countries),
+            "days": None if self.days is None else list(self.days),
+        }
+
+
+def derive_shipping_key(name: str) -> bytes:
+    """Return the record key for a shipping method's name."""
+    return _PREFIX + "-".join(name.casefold().split()).encode()[: MAX_KEY_BYTES - len(_PREFIX)]
+
+
+def parse_shipping_terms(key: bytes, value: Mapping[str, Any]) -> ShippingTerms | None:
+    """Return the shipping terms in a policy, or None if it is not a delivery policy with a fee."""
+    if value["kind"] != DELIVERY or "fee_minor" not in value:
+        return None
+    days = value.get("days")
+    return ShippingTerms(
+        key,
+        value.get("name", ""),
+        value["fee_minor"],
+        value["currency"],
+        value.get("free_from_minor"),
+        value.get("minimum_minor", 0),
+        value.get("within_m"),
+        tuple(value.get("countries", ())),
+        None if days is None else (days[0], days[1]),
+    )
+
+
+def list_shipping_terms(tx: Transaction, member_id: bytes) -> tuple[ShippingTerms, ...]:
+    """Return all of a member's shipping methods, sorted by key."""
+    return tuple(_iter_shipping_terms(tx, StreamId(member_id, STREAM_PUBLIC)))
+
+
+def _iter_shipping_terms(tx: Transaction, stream: StreamId) -> Iterator[ShippingTerms]:
+    for key, value in sorted(tx.catalogs.iter_records(stream, POLICY)):
+        try:
+            terms = parse_shipping_terms(key, records.decode_record(POLICY, key, value))
+        except ProtocolError:
+            continue  # Treat invalid records as absent.
+        if terms is not None:
+            yield terms

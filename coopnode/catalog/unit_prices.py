@@ -1,0 +1,43 @@
+"""Package contents and unit prices (per kilogram, liter, meter or piece).
+
+Uses integer arithmetic only. An unknown unit has no unit price, and a title yields an amount only if a number precedes
+a known unit.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import Any
+
+from coopnode.common.units import UNITS_BY_CODE, BaseAmount, find_unit
+
+_TITLE_AMOUNT_PATTERN = re.compile(r"(\d+)(?:[.,](\d{1,3}))? ?(kg|gr?|[cm]?l|lit(?:re|er))\b")
+
+
+@lru_cache(maxsize=4_096)  # These values repeat within a catalog.
+def get_pack_amount(unit: str, pack_milli: int) -> BaseAmount | None:
+    """Return the contents of a package of *pack_milli* thousandths of a unit, or None if the unit code is unknown."""
+    definition = UNITS_BY_CODE.get(unit)
+    return None if definition is None else definition.to_base_amount(pack_milli)
+
+
+def get_listing_amount(listing: Mapping[str, Any]) -> BaseAmount | None:
+    """Return the package contents given by a listing's fields."""
+    return get_pack_amount(listing.get("unit", ""), listing.get("pack_milli", 1_000))
+
+
+def parse_title_amount(title: str) -> BaseAmount | None:
+    """Return the last weight or volume in a folded title, such as "flour 2,5 kg"."""
+    matches = _TITLE_AMOUNT_PATTERN.findall(title)
+    if not matches:
+        return None
+    integer, fraction, unit = matches[-1]
+    named_unit = find_unit(unit)
+    return None if named_unit is None else named_unit.unit.to_base_amount(int(integer + fraction.ljust(3, "0")))
+
+
+def compute_unit_price(price_minor: int, amount: BaseAmount) -> int:
+    """Return the price per unit of measure, in thousandths of the currency's minor unit."""
+    return price_minor * 1_000_000_000 // max(amount[1], 1)

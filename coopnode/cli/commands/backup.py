@@ -1,0 +1,116 @@
+"""The `coopnode backup` and `coopnode restore` commands."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands.init import get_new_passphrase
+from coopnode.cli.context import (
+    PASSPHRASE_ENV_VAR,
+    CliContext,
+    json_option,
+    pass_state,
+    prompt_passphrase,
+    with_examples,
+)
+from coopnode.cli.rpc_client import SocketRpcClient
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import InvalidInputError, NodeError
+
+
+@click.command()
+@click.argument("place", type=click.Path(path_type=Path))
+@click.option("--passphrase", "sealed", is_flag=True, help=f"Seal the backup; asks, or takes {PASSPHRASE_ENV_VAR}.")
+@click.option("--keep", type=click.IntRange(1), help="Remove older backups in the folder until so many are left.")
+@click.option("--check", is_flag=True, help="Make none: read the backup PLACE whole and say whether it is good.")
+@json_option
+@with_examples(
+    "coopnode backup mill.backup",
+    "coopnode backup /mnt/backups --passphrase --keep 14",
+    "coopnode backup --check mill.backup",
+)
+@pass_state
+def backup(state: CliContext, *, place: Path, sealed: bool, keep: int | None, check: bool, as_json: bool) -> None:
+    """Back up this node to a single file, even while it runs.
+
+    PLACE is a new file, or a directory in which a timestamped file is created.
+    """
+    if check:
+        if sealed or keep is not None:
+            raise InvalidInputError("--check makes no backup: leave --passphrase and --keep out.")
+        _verify_backup(place, as_json=as_json)
+        return
+    if keep is not None and not place.is_dir():
+        raise InvalidInputError("--keep needs a folder of backups as PLACE.")
+    state.data_dir.check_exists()
+    from coopnode.common.environment import Environment
+    from coopnode.core import keystore
+    from coopnode.node import backup as node_backup
+
+    passphrase = get_new_passphrase() if sealed else None
+    with node_backup.backup_lock(state.data_dir), state.open_client() as client:
+        file = node_backup.write_backup(state.data_dir, client.call("backup.copy"), place, Environment(), passphrase)
+    removed = [] if keep is None else node_backup.prune_backups(file, keep)
+    if as_json:
+        output.print_json({"file": str(file), "bytes": file.stat().st_size, "removed": list(map(str, removed))})
+        return
+    output.print_line(f"The backup is made: {file} ({file.stat().st_size / 1e6:,.1f} MB).")
+    if removed:
+        output.print_line(f"Removed {len(removed)} older.")
+    if not sealed and not keystore.is_encrypted(state.data_dir.keys):
+        output.print_line("Whoever has this file has your keys. Lock it away, or seal the next with --passphrase.")
+    if (state.data_dir.path / "hosted").is_dir():
+        output.print_line("Sellers that you host are not in it: each has a folder in `hosted`, which --home names.")
+
+
+def _verify_backup(file: Path, *, as_json: bool) -> None:
+    from coopnode.node import backup as node_backup
+
+    info = node_backup.verify_backup(
+        file, prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
+    )
+    if as_json:
+        output.print_json({"name": info.name, "member": info.member, "coop": info.coop, "made_ms": info.created_at_ms})
+    else:
+        output.print_line(f"This backup is good: '{info.name}', {info.created_at_text}.")
+
+
+@click.command()
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.argument("folder", type=click.Path(path_type=Path, file_okay=False), required=False)
+@json_option
+@with_examples("coopnode restore mill.backup", "coopnode restore mill.backup /srv/mill")
+@pass_state
+def restore(state: CliContext, *, file: Path, folder: Path | None, as_json: bool) -> None:
+    """Restore a backup into FOLDER or the data directory.
+
+    An existing node is moved aside, not deleted.
+    """
+    from coopnode.common.environment import Environment
+    from coopnode.node import backup as node_backup
+
+    target = state.data_dir if folder is None else DataDirectory(folder)
+    if SocketRpcClient.find(target) is not None:
+        raise NodeError(f"The node in {target.path} is running. Stop it first: `coopnode stop`.")
+    passphrase = prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
+    result = node_backup.restore_backup(file, passphrase, target, Environment())
+    if as_json:
+        before = None if result.previous_path is None else str(result.previous_path)
+        output.print_json({"folder": str(target.path), "member": result.info.member, "before": before})
+        return
+    output.print_line(f"'{result.info.name}' is back in {target.path}, as it was on {result.info.created_at_text}.")
+    if result.previous_path is not None:
+        output.print_line(f"What was there before is in {result.previous_path}. Delete it when you are sure.")
+    if result.kept_existing_keys:
+        output.print_line("The keys that were there are later than those of the backup, so they stay.")
+    output.print_line()
+    output.print_line("Next: `coopnode run`. If this node still runs on another machine, stop it there first.")
+    output.print_line(
+        "It asks up to three other members what they last heard of you, takes back what you have published since,"
+    )
+    output.print_line(
+        "and goes on from there. Letters, orders and ballots come back as well. `coopnode status` shows how far it is."
+    )

@@ -1,0 +1,127 @@
+"""The `coopnode coop` commands: create, join and inspect a co-op."""
+
+from __future__ import annotations
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands import members
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+
+CHARTERS = {
+    "worker": "businesses that know each other; everybody votes",
+    "retail": "shops and their customers' co-ops, with hundreds of members or more",
+    "food": "growers, makers and shops of food that vouch for each other",
+    "distributors": "wholesalers and importers; newcomers are admitted by vote",
+    "fast": "for trying out: decisions take seconds; not for real votes",
+}
+"""Duplicated from the charter presets, which are too slow to import for `--help`."""
+
+
+@click.group()
+@with_examples("coopnode coop found 'Valley Traders'", "coopnode coop join coopnode:...")
+def coop() -> None:
+    """Create, join and manage your co-op."""
+
+
+@coop.command(
+    "found", epilog="\b\nCharters:\n" + "\n".join(f"  {name:12}  {about}" for name, about in CHARTERS.items())
+)
+@click.argument("name")
+@click.option(
+    "--charter",
+    default="worker",
+    show_default=True,
+    type=click.Choice(list(CHARTERS)),
+    help="How the co-op decides to begin with; see below.",
+)
+@json_option
+@with_examples("coopnode coop found 'Valley Traders'", "coopnode coop found 'Green Valley' --charter food")
+@pass_state
+def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) -> None:
+    """Create the co-op NAME with you as its first member.
+
+    The charter defines how decisions are made. Members can change it by vote.
+    """
+    response = state.call("coop.found", name=name, charter=charter)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"The co-op '{response['coop']}' is founded; its id is {response['coop_id']}.")
+    output.print_line(f"Charter '{charter}': {CHARTERS[charter]}. `coopnode policy` shows all of it.")
+    output.print_line("Next: `coopnode run`, then `coopnode coop invite` for each business that shall join.")
+
+
+@coop.command("invite")
+@click.option("--uses", default=1, show_default=True, type=click.IntRange(1, 100), help="How many may join with it.")
+@click.option("--days", default=14, show_default=True, type=click.IntRange(1, 366), help="How long it holds.")
+@json_option
+@with_examples("coopnode coop invite --uses 3 --days 7")
+@pass_state
+def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool) -> None:
+    """Create an invitation to send to a new member."""
+    response = state.call("coop.invite", uses=uses, days=days)
+    if as_json:
+        output.print_json(response)
+        return
+    audience = "one business" if uses == 1 else f"{uses} businesses"
+    output.print_note(
+        f"Good for {audience}, for {output.pluralize(days, 'day')}; it leads to {', '.join(response['endpoints'])}."
+    )
+    if response["only_here"]:
+        output.print_note(
+            "That address works on this machine only. To invite somebody from elsewhere, set 'public_url' in the "
+            "settings of this node first: docs/how-to.md, “Be reached by others”."
+        )
+    if response["admission"] == "vote":
+        output.print_note(
+            "This co-op admits by vote: whoever applies with it is listed by `coopnode coop applications`."
+        )
+    output.print_line(response["invitation"])
+
+
+@coop.command("join")
+@click.argument("invitation")
+@click.option("--associate", is_flag=True, help="Trade without a vote.")
+@json_option
+@with_examples("coopnode coop join coopnode:...")
+@pass_state
+def join_coop(state: CliContext, invitation: str, *, associate: bool, as_json: bool) -> None:
+    """Join a co-op using an INVITATION from a member."""
+    response = state.call("coop.join", invitation=invitation, associate=associate)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"This is the co-op '{response['coop']}' with {output.pluralize(response['members'], 'member')}.")
+    if response["state"] == "member":
+        output.print_line("This node is a member.")
+    else:
+        by_vote = " The members vote on it." if response["admission"] == "vote" else ""
+        output.print_line(f"The application is handed in.{by_vote}")
+        output.print_line("Next: `coopnode run`; `coopnode status` says when you are admitted.")
+
+
+@coop.command("show")
+@json_option
+@with_examples("coopnode coop show")
+@pass_state
+def show_coop(state: CliContext, *, as_json: bool) -> None:
+    """Show the members and the sync state of their catalogs."""
+    response = state.call("coop.show")
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"{response['coop']} ({response['coop_id']}), minute book at page {response['page']}")
+    output.print_members(response["members"])
+
+
+for command in (
+    members.show_roster,
+    members.show_tellers,
+    members.list_applications,
+    members.attest_member,
+    members.leave_coop,
+    members.reactivate_membership,
+    members.reconvene,
+):
+    coop.add_command(command)

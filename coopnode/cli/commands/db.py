@@ -1,0 +1,113 @@
+"""The `coopnode store` commands: database migration."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.rpc_client import SocketRpcClient
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import InvalidInputError, NodeError
+
+SQLITE, POSTGRES = "sqlite", "postgres"
+"""Names of the database backends on the command line."""
+_POSTGRES_SCHEMES = ("postgresql://", "postgres://")
+
+
+@click.group("store")
+@with_examples("coopnode store migrate postgresql://coopnode@db.example/hub")
+def db() -> None:
+    """Move the database between SQLite and PostgreSQL."""
+
+
+@db.command()
+@click.argument("to", nargs=-1, required=True, metavar="[FROM] TO")
+@click.option("--replace", is_flag=True, help="Throw away what a node has left there before.")
+@json_option
+@with_examples("coopnode store migrate postgresql://coopnode@db.example/hub", "coopnode store migrate postgres sqlite")
+@pass_state
+def migrate(state: CliContext, *, to: tuple[str, ...], replace: bool, as_json: bool) -> None:
+    """Copy the database to TO, verify it and switch to it.
+
+    TO is a postgresql:// URL, `postgres` for the database given by PGDATABASE, PGHOST and PGUSER, or `sqlite` for the
+    file in the data directory. If given, FROM (`sqlite` or `postgres`) is checked.
+
+    The node must be stopped. An interrupted migration resumes when you run the command again. The old database stays in
+    use until the copy is complete.
+    """
+    from coopnode.common import config
+
+    *sources, target = to
+    data_dir, setting = state.data_dir, _resolve_target(target)
+    data_dir.check_exists()
+    kind = POSTGRES if config.load_config(data_dir.config).store else SQLITE
+    if sources not in ([], [kind]):
+        raise InvalidInputError(f"The database of this node is in {kind}: say that as FROM, or only where to.")
+    if SocketRpcClient.find(data_dir) is not None:
+        raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
+    with data_dir.lock():
+        rows, previous_path = migrate_database(data_dir, setting, replace=replace)
+    if as_json:
+        output.print_json({"rows": rows, "before": None if previous_path is None else str(previous_path)})
+        return
+    output.print_line(f"All {rows:,} rows are there, and every catalogue is as it was signed. Next: `coopnode run`.")
+    if previous_path is not None:
+        output.print_line(f"The old database lies in {previous_path}. Delete it when nothing is missing.")
+    else:
+        output.print_line("The old database is still in PostgreSQL. Drop it there when nothing is missing.")
+
+
+def _resolve_target(target: str) -> str:
+    """Return the value of the `store` setting for a migration target."""
+    from coopnode.storage.postgres import dsn
+
+    if target == SQLITE:
+        return ""
+    if target.startswith(_POSTGRES_SCHEMES):
+        return target
+    if target == POSTGRES and os.environ.get("PGDATABASE"):
+        return dsn.build_dsn_from_environment()
+    raise InvalidInputError(
+        f"Say where to: an address that begins with postgresql://, {POSTGRES} where PGDATABASE is set, or {SQLITE}."
+    )
+
+
+def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool) -> tuple[int, Path | None]:
+    """Copy and verify the database and update the settings. Return the row count and the old file's path."""
+    from coopnode.common import config
+    from coopnode.storage import open_database
+    from coopnode.storage.transfer import clear_database, transfer_database
+
+    current_url = config.load_config(data_dir.config).store
+    if current_url == target_url:
+        raise InvalidInputError("The database of this node is there already.")
+    if os.environ.get(f"{config.ENV_PREFIX}STORE") is not None:
+        raise NodeError("COOPNODE_STORE in the environment says where the database is. Take it out there first.")
+    staging_path = data_dir.database.with_name("node.db.moving")
+    source = open_database(data_dir.database, current_url)
+    try:
+        source.write(lambda _: None)  # in PostgreSQL this locks out other nodes
+        target = open_database(data_dir.database if target_url else staging_path, target_url)
+        try:
+            if replace:
+                clear_database(target)
+            with output.show_progress("Copying rows", None) as progress_bar:
+                rows = transfer_database(source, target, lambda _, count: progress_bar.advance(count))
+        finally:
+            target.close()
+    finally:
+        source.close()
+    previous_path = data_dir.database.with_name("node.db.before")
+    if not target_url:
+        if data_dir.database.exists():
+            data_dir.database.replace(previous_path)
+        staging_path.replace(data_dir.database)
+    config.update_setting(data_dir.config, "store", target_url)
+    if target_url:
+        data_dir.database.replace(previous_path)
+        return rows, previous_path
+    return rows, None

@@ -1,0 +1,105 @@
+"""The `coopnode discount` commands: discounts for other members."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+
+AUDIENCE_LABELS = {"members": "all members", "mutual": "who gives as much back"}
+
+
+@click.group()
+@with_examples("coopnode discount set 'Among neighbours' --percent 10", "coopnode discount list")
+def discount() -> None:
+    """Manage member discounts, which guests never see."""
+
+
+@discount.command("set")
+@click.argument("name")
+@click.option("--percent", default="", help="So much off the price, such as 10 or 7.5.")
+@click.option("--price", default="", help="Or what a pack costs.")
+@click.option("--currency", default="", help="Of the price; without it that of the settings.")
+@click.option("--member", "members", multiple=True, help="For this member only: its id. May be repeated.")
+@click.option("--criterion", default="", help="For members that are attested this criterion.")
+@click.option("--mutual", is_flag=True, help="For members that take as much off everything for you.")
+@click.option("--category", default="", help="Only articles of this category, such as 'Food > Bread'.")
+@click.option("--tag", default="", help="Only articles with this tag.")
+@click.option("--sku", "skus", multiple=True, help="Only this article. May be repeated.")
+@click.option("--from-packs", default="", help="For who takes so many.")
+@click.option("--on-steps", is_flag=True, help="Take the percentage off the price by quantity too.")
+@click.option("--until", default="", help="Last day, such as 2026-12-31.")
+@json_option
+@with_examples(
+    "coopnode discount set 'Among neighbours' --percent 10",
+    "coopnode discount set 'Flour by the sack' --price 18.50 --sku flour-25 --from-packs 4 --until 2026-12-31",
+)
+@pass_state
+def set_discount(state: CliContext, /, name: str, *, criterion: str, mutual: bool, as_json: bool, **said: Any) -> None:
+    """Create or replace the member discount NAME."""
+    chosen = {"criterion": bool(criterion), "mutual": mutual, "named": bool(said["members"])}
+    if sum(chosen.values()) > 1:
+        raise InvalidInputError("Give only one of --member, --criterion and --mutual.")
+    audience = next((kind for kind, is_chosen in chosen.items() if is_chosen), "members")
+    response = state.call("discount.set", name=name, who=audience, criterion=criterion, **said)
+    output.print_published(response, f"Members get '{name}' from now on. Guests see nothing of it.", as_json=as_json)
+
+
+@discount.command("list")
+@json_option
+@with_examples("coopnode discount list")
+@pass_state
+def list_discounts(state: CliContext, *, as_json: bool) -> None:
+    """List the discounts you give and receive."""
+    response = state.call("discount.list")
+    if as_json:
+        output.print_json(response)
+        return
+    if response["discounts"]:
+        output.print_table(("discount", ">takes off", "for", "on"), map(_format_row, response["discounts"]))
+    else:
+        output.print_line("You give members no discount so far: `coopnode discount set` does.")
+    if response["offered"]:
+        output.print_line()
+        rows = (
+            (entry["member_name"], entry["name"], _format_amount(entry), _format_scope(entry))
+            for entry in response["offered"]
+        )
+        output.print_table(("you get from", "discount", ">takes off", "on"), rows)
+    output.print_publishing_status(response)
+
+
+@discount.command("remove")
+@click.argument("name")
+@json_option
+@with_examples("coopnode discount remove 'Among neighbours'")
+@pass_state
+def remove_discount(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Remove a discount."""
+    response = state.call("discount.remove", name=name)
+    output.print_published(response, f"'{name}' is gone.", as_json=as_json)
+
+
+def _format_row(entry: dict[str, Any]) -> tuple[str, ...]:
+    member_names = ", ".join(member["member_name"] for member in entry["members"])
+    audience = AUDIENCE_LABELS.get(entry["who"]) or entry["criterion"] or member_names
+    return entry["name"], _format_amount(entry), audience, _format_scope(entry)
+
+
+def _format_amount(entry: dict[str, Any]) -> str:
+    return f"now {entry['price']['text']}" if entry["price"] else f"{entry['off_bp'] / 100:g} %"
+
+
+def _format_scope(entry: dict[str, Any]) -> str:
+    parts = [" > ".join(entry["category"] or ()), entry["tag"] or "", ", ".join(entry["skus"] or ())]
+    if entry["from_packs"]:
+        parts.append(f"from {entry['from_packs']} packs on")
+    if entry["until_ms"]:
+        day = datetime.fromtimestamp(entry["until_ms"] / 1_000, UTC).strftime("%Y-%m-%d")
+        parts.append(f"until {day}{' (over)' if entry['is_over'] else ''}")
+    return ", ".join(filter(None, parts)) or "everything"

@@ -1,0 +1,134 @@
+"""The `coopnode doctor` command: diagnose and repair a node."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import (
+    PASSPHRASE_ENV_VAR,
+    CliContext,
+    get_key_passphrase,
+    json_option,
+    pass_state,
+    with_examples,
+)
+from coopnode.cli.rpc_client import SocketRpcClient
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import NodeError
+
+if TYPE_CHECKING:
+    from coopnode.node.doctor.checks import DoctorReport
+    from coopnode.node.doctor.models import CheckResult
+
+CHECK_TIMEOUT_S = 60.0
+"""Time limit for the database checks."""
+STATUS_LABELS = {"good": "ok", "note": "note", "wrong": "WRONG"}
+
+
+@click.command()
+@click.option("--repair", is_flag=True, help="Mend what can be mended. The node must be stopped.")
+@click.option("--long", is_flag=True, help="Look at all of a large database, however long that takes.")
+@json_option
+@with_examples("coopnode doctor", "coopnode doctor --repair")
+@pass_state
+def doctor(state: CliContext, *, repair: bool, long: bool, as_json: bool) -> None:
+    """Check this node for problems and suggest fixes.
+
+    Changes nothing without --repair, and can run while the node is running. Exits with code 1 if a problem is found.
+    """
+    data_dir = state.data_dir
+    if not data_dir.database.exists():
+        data_dir.check_exists()
+    timeout_s = None if long else CHECK_TIMEOUT_S
+    repairs: tuple[str, ...] = ()
+    if repair:
+        key_passphrase = _get_passphrase(data_dir)
+        if SocketRpcClient.find(data_dir) is not None:
+            raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
+        with data_dir.lock():
+            repairs = _run_repairs(data_dir, key_passphrase)
+    report, findings = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
+    is_healthy = report.is_healthy and not any(finding.status.value == "wrong" for finding in findings)
+    if as_json:
+        output.print_json(
+            {
+                "healthy": is_healthy,
+                "done": list(repairs),
+                "findings": [_serialize_finding(finding) for finding in findings],
+            }
+        )
+    else:
+        _print_findings(repairs, findings, is_healthy=is_healthy)
+    if not is_healthy:
+        raise click.exceptions.Exit(1)
+
+
+def _get_passphrase(data_dir: DataDirectory) -> str | None:
+    try:
+        return get_key_passphrase(data_dir)
+    except NodeError:
+        return None  # the key file is corrupt; the checks report it
+
+
+def _run_repairs(data_dir: DataDirectory, key_passphrase: str | None) -> tuple[str, ...]:
+    from coopnode.common.environment import Environment
+    from coopnode.node.doctor.checks import run_checks
+    from coopnode.node.doctor.repair import repair_data_directory
+
+    env = Environment()
+    return repair_data_directory(data_dir, run_checks(data_dir, env, key_passphrase, None), env).messages
+
+
+def _run_checks(
+    data_dir: DataDirectory, key_passphrase: str | None, timeout_s: float | None
+) -> tuple[DoctorReport, list[CheckResult]]:
+    """Check the data directory, the running node and its reachability."""
+    from coopnode.common import config as config_module
+    from coopnode.common.environment import Environment
+    from coopnode.node.doctor.checks import run_checks
+    from coopnode.node.doctor.models import error_result, note_result, ok_result
+    from coopnode.node.doctor.network_checks import check_network
+
+    env, client = Environment(), SocketRpcClient.find(data_dir)
+    report = run_checks(data_dir, env, key_passphrase, timeout_s)
+    findings = list(report.results)
+    if client is None:
+        findings.append(note_result("node", "The node does not run.", "Start it with `coopnode run`."))
+    else:
+        try:
+            response = client.call("status")
+        except NodeError as error:
+            findings.append(error_result("node", str(error), "Stop it with `coopnode stop`, and start it again."))
+        else:
+            findings.append(ok_result("node", f"The node runs at {response['url']}."))
+            findings += [error_result("node", alert["text"], "") for alert in response["alarms"]]
+            findings += [note_result("node", text) for text in response["vitals"]["reasons"]]
+    try:
+        config = config_module.load_config(data_dir.config)
+    except NodeError:
+        return report, findings  # already reported by the data directory checks
+    member_id = None if report.keys is None else report.keys.identity.member_id
+    findings += check_network(config, member_id, report.peer_urls, env, is_running=client is not None)
+    return report, findings
+
+
+def _serialize_finding(finding: CheckResult) -> dict[str, Any]:
+    return {
+        "about": finding.component,
+        "state": finding.status.value,
+        "text": finding.message,
+        "advice": finding.advice,
+        "mends": finding.is_repairable,
+    }
+
+
+def _print_findings(repairs: tuple[str, ...], findings: list[CheckResult], *, is_healthy: bool) -> None:
+    for text in repairs:
+        output.print_line(text)
+    for finding in sorted(findings, key=lambda finding: ("wrong", "note", "good").index(finding.status.value)):
+        output.print_line(f"{STATUS_LABELS[finding.status.value]:5}  {finding.message} {finding.advice}".rstrip())
+    output.print_line("Nothing is wrong." if is_healthy else "Something is wrong: see above what to do.")

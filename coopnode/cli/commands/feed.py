@@ -1,0 +1,318 @@
+"""The `coopnode feed` commands: inventory feeds from external systems."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands.inventory_import import print_differences
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import NodeError
+
+CREDENTIALS_ENV_VAR = "COOPNODE_FEED_CREDENTIALS"
+_SHOP_KINDS = ("woocommerce", "shopify", "odoo")
+_OUTCOME_LABELS = {
+    "done": "published",
+    "same": "nothing new",
+    "asks": "stopped, asks you",
+    "failed": "failed",
+    "tried": "dry run",
+}
+
+
+_SALE_STATUS_LABELS = {"told": "knows", "waits": "does not know yet", "given-up": "was not told"}
+
+
+@click.group()
+@with_examples("coopnode feed add till /srv/till/stock.csv", "coopnode feed list", "coopnode feed log till")
+def feed() -> None:
+    """Sync your products from a file, URL or web shop."""
+
+
+@feed.command("add")
+@click.argument("name")
+@click.argument("address")
+@click.option("--kind", default="", help="file, folder, url, woocommerce, shopify or odoo; else by the address.")
+@click.option("--every", type=int, help="Seconds between two looks; else 5 for files and 900 for others.")
+@click.option(
+    "--missing",
+    default="remove",
+    show_default=True,
+    help="What becomes of articles that the source has no more: remove, sold-out or keep.",
+)
+@click.option("--format", "form", default="auto", show_default=True, help="How a file is read, as in `stock import`.")
+@click.option("--currency", default="", help="Currency of prices that name none; without it that of the settings.")
+@click.option("--database", default="", help="Which database, where an Odoo server has several.")
+@click.option("--credentials", "asks", is_flag=True, help="Ask for credentials; for shops that is so anyway.")
+@click.option("--replace", "replaces", is_flag=True, help="Change a feed that is there already.")
+@json_option
+@with_examples(
+    "coopnode feed add till /srv/till/stock.csv --missing sold-out",
+    "coopnode feed add shop https://shop.example --kind woocommerce",
+)
+@pass_state
+def add_feed(
+    state: CliContext,
+    /,
+    name: str,
+    address: str,
+    *,
+    every: int | None,
+    asks: bool,
+    as_json: bool,
+    **said: Any,
+) -> None:
+    """Add the feed NAME, which reads from ADDRESS.
+
+    ADDRESS is a file, directory, URL or web shop. Credentials are prompted for or read from COOPNODE_FEED_CREDENTIALS,
+    and are stored encrypted.
+    """
+    location = address if address.startswith(("http://", "https://")) else str(Path(address).absolute())
+    secret = _read_credentials(prompt=asks or said["kind"] in _SHOP_KINDS)
+    response = state.call("feed.add", name=name, address=location, every_s=every, secret=secret, **said)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(
+        f"The feed {name} reads from {response['address']}. `coopnode feed run {name} --dry-run` shows what it brings."
+    )
+
+
+def _read_credentials(*, prompt: bool) -> str:
+    credentials = os.environ.get(CREDENTIALS_ENV_VAR, "")
+    if credentials or not prompt:
+        return credentials
+    if not (sys.stdin and sys.stdin.isatty()):
+        raise NodeError(
+            f"This feed needs credentials: type the command in a terminal, or put them into {CREDENTIALS_ENV_VAR}."
+        )
+    return str(click.prompt("Credentials (key:secret, or a token)", hide_input=True, err=True))
+
+
+@feed.command("list")
+@json_option
+@with_examples("coopnode feed list")
+@pass_state
+def list_feeds(state: CliContext, *, as_json: bool) -> None:
+    """List your feeds and their status."""
+    response = state.call("feed.list")
+    if as_json:
+        output.print_json(response)
+        return
+    rows = [
+        (entry["name"], entry["kind"], f"{entry['articles']:,}", _format_status(entry)) for entry in response["feeds"]
+    ]
+    if rows:
+        output.print_table(("feed", "kind", ">articles", "stands"), rows)
+    output.print_line(f"{output.pluralize(len(rows), 'feed')}.")
+
+
+@feed.command("show")
+@click.argument("name")
+@json_option
+@with_examples("coopnode feed show till")
+@pass_state
+def show_feed(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Show a feed's settings and status, without credentials."""
+    response = state.call("feed.log", name=name, limit=1)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"{name}: {response['kind']}, {response['address']}")
+    output.print_line(f"Looked at every {response['every_s']} s; missing articles: {response['missing']}")
+    output.print_line(f"Credentials: {'sealed' if response['has_credentials'] else 'none'}")
+    output.print_line(
+        f"Brought: {output.pluralize(response['articles'], 'article')}; stands: {_format_status(response)}"
+    )
+
+
+@feed.command("run")
+@click.argument("name")
+@click.option("--dry-run", is_flag=True, help="Change nothing; say what would change, article by article.")
+@json_option
+@with_examples("coopnode feed run till --dry-run", "coopnode feed run till")
+@pass_state
+def run_feed(state: CliContext, name: str, *, dry_run: bool, as_json: bool) -> None:
+    """Run a feed now and publish the changes."""
+    with output.show_progress("reading", None):
+        response = state.call("feed.run", name=name, dry=dry_run)
+    _print_run(name, response, as_json=as_json)
+
+
+@feed.command("accept")
+@click.argument("name")
+@json_option
+@with_examples("coopnode feed accept till")
+@pass_state
+def accept_feed_changes(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Confirm the changes that stopped a feed, and resume it."""
+    with output.show_progress("reading", None):
+        response = state.call("feed.accept", name=name)
+    _print_run(name, response, as_json=as_json)
+
+
+@feed.command("pause")
+@click.argument("name")
+@click.option("--end", is_flag=True, help="Let it go on.")
+@json_option
+@with_examples("coopnode feed pause till", "coopnode feed pause till --end")
+@pass_state
+def pause_feed(state: CliContext, name: str, *, end: bool, as_json: bool) -> None:
+    """Pause a feed. `feed run` still works."""
+    response = state.call("feed.pause", name=name, paused=not end)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"The feed {name} {'goes on' if end else 'rests'}.")
+
+
+@feed.command("remove")
+@click.argument("name")
+@json_option
+@with_examples("coopnode feed remove till")
+@pass_state
+def remove_feed(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Remove a feed and its credentials, keeping its products."""
+    response = state.call("feed.remove", name=name)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(
+        f"The feed {name} is gone. Its {output.pluralize(response['articles'], 'article')} stay in your stock."
+    )
+
+
+@feed.command("log")
+@click.argument("name")
+@click.option("--limit", default=20, show_default=True, type=click.IntRange(1, 200), help="How many runs to show.")
+@json_option
+@with_examples("coopnode feed log till")
+@pass_state
+def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) -> None:
+    """Show recent runs, errors and sales reported to the shop."""
+    response = state.call("feed.log", name=name, limit=limit)
+    if as_json:
+        output.print_json(response)
+        return
+    rows = [
+        (
+            *(output.format_time(entry["began_ms"]), _format_run_scope(entry)),
+            *(_OUTCOME_LABELS[entry["outcome"]], entry["new"], entry["changed"], entry["gone"], entry["bad"]),
+        )
+        for entry in response["runs"]
+    ]
+    if rows:
+        output.print_table(("when", "read", "what", ">new", ">changed", ">gone", ">bad rows"), rows)
+    for entry in response["runs"][:1]:
+        _print_problems(name, entry)
+    sale_rows = [
+        (
+            output.format_time(entry["said_ms"]),
+            entry["sku"],
+            f"{entry['change']:+}",
+            _SALE_STATUS_LABELS[entry["stands"]],
+            entry["left"],
+            entry["trouble"],
+        )
+        for entry in response["sales"]
+    ]
+    if sale_rows:
+        output.print_table(("sold", "sku", ">pieces", "the shop", ">left", "remark"), sale_rows)
+    output.print_line(f"{output.pluralize(len(rows), 'run')}.")
+
+
+@feed.command("push")
+@click.argument("name")
+@json_option
+@with_examples("coopnode feed push shop")
+@pass_state
+def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Show the webhook URL that triggers an immediate run."""
+    response = state.call("feed.push", name=name)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"Address: {response['address']}")
+    if response["secret"] is not None:
+        output.print_line(f"Secret: {response['secret']}")
+    output.print_note("Whoever knows this address can make your node read the feed, and nothing else.")
+
+
+@feed.command("sold")
+@click.argument("name")
+@click.argument("sku")
+@click.argument("pieces", type=click.IntRange(1, 1_000_000))
+@click.option("--location", default="", help="Where it was taken from; without it the main place.")
+@click.option("--sale", default="", help="A name for this sale, such as a receipt's number: with it, it counts once.")
+@json_option
+@with_examples("coopnode feed sold shop RYE-1KG 2", "coopnode feed sold shop RYE-1KG 2 --sale receipt-4711")
+@pass_state
+def report_sale(
+    state: CliContext, name: str, sku: str, pieces: int, *, location: str, sale: str, as_json: bool
+) -> None:
+    """Deduct PIECES of SKU, sold elsewhere, from your web shop.
+
+    If the shop is unreachable, the node retries later.
+    """
+    response = state.call("feed.sold", name=name, sku=sku, pieces=pieces, location=location, sale=sale)
+    if as_json:
+        output.print_json(response)
+        return
+    if response["stands"] == "given-up":
+        raise NodeError(response["trouble"])
+    if response["stands"] == "waits":
+        output.print_line(
+            f"{name} has not heard of it yet. Your node keeps trying; `coopnode feed log {name}` says how it went."
+        )
+    elif response["left"] is None:
+        output.print_line(f"{name} does not count {sku}: nothing was changed there.")
+    else:
+        output.print_line(f"{sku}: {response['left']} left.")
+    if response["trouble"]:
+        output.print_note(response["trouble"])
+
+
+def _print_run(name: str, result: dict[str, Any], *, as_json: bool) -> None:
+    if as_json:
+        output.print_json(result)
+    else:
+        print_differences(result["differences"])
+        output.print_line(
+            f"{_OUTCOME_LABELS[result['outcome']].capitalize()}: {result['new']} new, {result['changed']} changed, "
+            f"{result['gone']} gone, of {output.pluralize(result['read'], 'article')} read."
+        )
+        _print_problems(name, result)
+    if result["outcome"] == "failed":
+        raise NodeError(result["trouble"])
+
+
+def _print_problems(name: str, result: dict[str, Any]) -> None:
+    for text in result["bad_rows"]:
+        output.print_note(text)
+    if result["others"]:
+        output.print_note(f"{output.pluralize(result['others'], 'record')} left alone: another feed has brought them.")
+    if result["outcome"] == "asks":
+        output.print_note(f"{result['trouble']} Nothing was changed. If that is right: coopnode feed accept {name}")
+    elif result["trouble"] and result["outcome"] != "failed":
+        output.print_note(result["trouble"])
+
+
+def _format_run_scope(result: dict[str, Any]) -> str:
+    if result["outcome"] == "failed":
+        return ""
+    return "changes" if result.get("is_part") else "everything"
+
+
+def _format_status(entry: dict[str, Any]) -> str:
+    if entry["paused"]:
+        return "rests"
+    if entry["asks"]:
+        return f"asks you: {entry['trouble']}"
+    if entry["failures"]:
+        return f"fails: {entry['trouble']}"
+    return "in step" if entry["last"] else "not read yet"

@@ -1,0 +1,162 @@
+"""The `coopnode pool` commands: group buys."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+
+
+@click.group("pool")
+@with_examples("coopnode pool list", "coopnode pool join olive 6")
+def group_buy() -> None:
+    """Split a bulk purchase with other members (group buy)."""
+
+
+@group_buy.command("open")
+@click.argument("member")
+@click.argument("sku")
+@click.option("--title", default="", help="What one piece is; without it the title of the article.")
+@click.option("--pieces", default=1, show_default=True, help="Into how many pieces a pack is split.")
+@click.option("--least", default=1, show_default=True, help="Packs that must come together.")
+@click.option("--days", default=14, show_default=True, help="For how long members can join.")
+@click.option("--most", default=0, help="Close as soon as so many pieces are taken.")
+@click.option("--own", default=0, help="Pieces that you take yourself.")
+@click.option("--spare", default=0, help="So many more you take at most, to fill the last pack or reach --least.")
+@click.option("--price", "price_each", default="", help="What a piece may cost at most; without it what it costs now.")
+@click.option("--may-leave", is_flag=True, help="Let members leave until the pool closes.")
+@click.option("--where", default="", help="Where the shares are fetched; without it at your address.")
+@click.option("--text", default="", help="More about it.")
+@json_option
+@with_examples("coopnode pool open 'Anna Mill' oil --title 'Olive oil, bottle' --pieces 12 --least 2 --own 4")
+@pass_state
+def open_group_buy(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
+    """Start a group buy for the product SKU of MEMBER.
+
+    When it closes, your node places the order and distributes the shares.
+    """
+    response = state.call("pool.open", **said)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"Open until {output.format_time(response['closes_ms'])}: {response['pool']}")
+    output.print_line(f"A piece costs {response['most_each']['text']} at most. {response['said']}")
+    output.print_publishing_status(response)
+
+
+@group_buy.command("list")
+@json_option
+@with_examples("coopnode pool list")
+@pass_state
+def list_group_buys(state: CliContext, *, as_json: bool) -> None:
+    """List all group buys."""
+    response = state.call("pool.list")
+    if as_json:
+        output.print_json(response)
+        return
+    rows = [
+        (
+            entry["pool"],
+            entry["organiser_name"],
+            entry["most_each"]["text"],
+            entry["taken"],
+            entry["missing"],
+            entry["state"],
+            output.format_time(entry["closes_ms"]),
+            entry["share"]["pieces"] if entry["share"] else "",
+        )
+        for entry in response["pools"]
+    ]
+    if rows:
+        output.print_table(("pool", "organiser", ">a piece", ">taken", ">missing", "state", "closes", ">yours"), rows)
+    output.print_line(f"{output.pluralize(len(rows), 'pool')}.")
+
+
+@group_buy.command("show")
+@click.argument("pool")
+@json_option
+@with_examples("coopnode pool show olive")
+@pass_state
+def show_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
+    """Show the group buy POOL, given by a name prefix.
+
+    The organizer also sees the participants.
+    """
+    response = state.call("pool.show", pool=pool)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"{response['title']}, from {response['owner_name']}, organised by {response['organiser_name']}")
+    output.print_line(
+        f"{response['taken']} pieces taken, at most {response['most_each']['text']} each. {response['said']}"
+    )
+    if response["text"]:
+        output.print_line(response["text"], multiline=True)
+    output.print_line(f"Fetched at: {' '.join(response['where'].split())}")
+    if response["share"]:
+        output.print_line(_format_own_share(response))
+    if response.get("shares"):
+        rows = [
+            (entry["member_name"], entry["pieces"], entry["status"], entry["total"]["text"] if entry["total"] else "")
+            for entry in response["shares"]
+        ]
+        output.print_table(("member", ">pieces", "state", ">to pay"), rows)
+
+
+@group_buy.command("join")
+@click.argument("pool")
+@click.argument("pieces", type=click.IntRange(1))
+@json_option
+@with_examples("coopnode pool join olive 6")
+@pass_state
+def join_group_buy(state: CliContext, pool: str, pieces: int, *, as_json: bool) -> None:
+    """Commit to PIECES of the group buy POOL.
+
+    This is binding: your node orders automatically when the goods arrive.
+    """
+    response = state.call("pool.join", pool=pool, pieces=pieces)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(_format_own_share(response))
+
+
+@group_buy.command("leave")
+@click.argument("pool")
+@json_option
+@with_examples("coopnode pool leave olive")
+@pass_state
+def leave_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
+    """Leave the group buy POOL, if it is open and allows it."""
+    response = state.call("pool.leave", pool=pool)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"You are no longer in it: {response['title']}")
+
+
+@group_buy.command("close")
+@click.argument("pool")
+@click.option("--off", is_flag=True, help="Buy nothing: call it off.")
+@json_option
+@with_examples("coopnode pool close olive", "coopnode pool close olive --off")
+@pass_state
+def close_group_buy(state: CliContext, pool: str, *, off: bool, as_json: bool) -> None:
+    """Close your group buy POOL early and place the order."""
+    response = state.call("pool.close", pool=pool, off=off)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(response["said"])
+
+
+def _format_own_share(response: dict[str, Any]) -> str:
+    share, unit_price = response["share"], response["most_each"]["text"]
+    if share["total"]:
+        return (
+            f"Your share: {output.pluralize(share['pieces'], 'piece')}, {share['total']['text']} ({share['status']})."
+        )
+    return f"Your share: {output.pluralize(share['pieces'], 'piece')}, at most {unit_price} each. It is binding."

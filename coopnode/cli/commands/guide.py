@@ -1,0 +1,128 @@
+"""The `coopnode guide` commands: read and edit the co-op's guides."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+
+
+@click.group()
+@with_examples("coopnode guide list", "coopnode guide write opening-a-shop.md")
+def guide() -> None:
+    """Read co-op guides, or write them as an elected editor."""
+
+
+@guide.command("list")
+@click.option("--language", default="en", show_default=True, help="In which language, where a page has several.")
+@json_option
+@with_examples("coopnode guide list --language de")
+@pass_state
+def list_guides(state: CliContext, language: str, *, as_json: bool) -> None:
+    """List the guides."""
+    response = state.call("guide.list", language=language)
+    if as_json:
+        output.print_json(response)
+    elif response["guides"]:
+        rows = [
+            (
+                entry["name"],
+                entry["title"],
+                entry["language"],
+                entry["number"],
+                output.format_time(entry["at_ms"]),
+                entry["by_name"],
+                "members" if entry["for_members"] else "everybody",
+            )
+            for entry in response["guides"]
+        ]
+        output.print_table(("page", "title", "language", ">version", "written", "by", "for"), rows)
+    else:
+        output.print_line("The co-op has no pages yet. Editors write them: `coopnode vote propose --elect editor`.")
+
+
+@guide.command("show")
+@click.argument("name")
+@click.option("--language", default="en", show_default=True, help="In which language, if the page has several.")
+@click.option("--version", "number", type=click.IntRange(1), help="An earlier version, by its number.")
+@json_option
+@with_examples("coopnode guide show opening-a-shop", "coopnode guide show opening-a-shop --version 1")
+@pass_state
+def show_guide(state: CliContext, name: str, language: str, number: int | None, *, as_json: bool) -> None:
+    """Show the guide NAME and its version history."""
+    response = state.call("guide.show", name=name, language=language, number=number or 0)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"# {response['title']}")
+    output.print_line()
+    output.print_line(response["text"], multiline=True)
+    output.print_line()
+    columns = (">version", "written", "by", "what is new")
+    output.print_table(
+        columns,
+        [
+            (entry["number"], output.format_time(entry["at_ms"]), entry["by_name"], entry["note"])
+            for entry in response["versions"]
+        ],
+    )
+
+
+@guide.command("write")
+@click.argument("file", type=click.Path(path_type=Path, allow_dash=True))
+@click.option("--title", default="", help="Without it the first line, if that begins with #.")
+@click.option("--name", default="", help="The end of the page's address; without it the name of the file.")
+@click.option("--language", default="en", show_default=True, help="In which language it is written.")
+@click.option("--note", default="", help="What is new in this version.")
+@click.option("--for-members", is_flag=True, help="Guests do not see it.")
+@json_option
+@with_examples("coopnode guide write opening-a-shop.md --note 'new prices for boxes'")
+@pass_state
+def write_guide(
+    state: CliContext,
+    /,
+    file: Path,
+    *,
+    title: str,
+    name: str,
+    language: str,
+    note: str,
+    for_members: bool,
+    as_json: bool,
+) -> None:
+    """Publish FILE (- for stdin) as a new or updated guide."""
+    is_stdin = str(file) == "-"
+    data = sys.stdin.buffer.read() if is_stdin else file.read_bytes()
+    try:
+        text = data.decode("utf-8-sig").strip()
+    except UnicodeDecodeError:
+        raise InvalidInputError("This file is no text in UTF-8. Save it as one, and try again.") from None
+    first, _, rest = text.partition("\n")
+    if not title and first.startswith("# "):
+        title, text = first[2:].strip(), rest.strip()
+    if not title:
+        raise InvalidInputError(
+            "Say what the page is called: with --title, or in a first line such as '# Opening a shop'."
+        )
+    slug = name or ("" if is_stdin else file.stem)
+    response = state.call_and_broadcast(
+        "guide.write", title=title, text=text, name=slug, language=language, note=note, for_members=for_members
+    )
+    output.print_published(response, f"Published. Every node shows it at /guides/{response['name']}.", as_json=as_json)
+
+
+@guide.command("remove")
+@click.argument("name")
+@click.option("--language", default="", help="Only in this language.")
+@json_option
+@with_examples("coopnode guide remove opening-a-shop")
+@pass_state
+def remove_guide(state: CliContext, name: str, language: str, *, as_json: bool) -> None:
+    """Remove the guide NAME."""
+    response = state.call_and_broadcast("guide.remove", name=name, language=language)
+    output.print_published(response, f"'{name}' is gone.", as_json=as_json)

@@ -1,0 +1,237 @@
+"""The `coopnode init` and `coopnode profile` commands.
+
+`init` never overwrites a node. The recovery key is shown once and is not stored.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import click
+from click.core import ParameterSource
+
+from coopnode.cli import output
+from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
+from coopnode.cli.context import (
+    PASSPHRASE_ENV_VAR,
+    CliContext,
+    json_option,
+    pass_state,
+    read_passphrase_from_env,
+    with_examples,
+)
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import InvalidInputError, NodeError
+
+
+@click.command()
+@click.option("--name", default="A member", show_default=True, help="Name of your business, as others see it.")
+@click.option("--host", default="127.0.0.1", show_default=True, help="Address on which the node listens.")
+@click.option(
+    "--port", default=8420, show_default=True, type=click.IntRange(0, 65535), help="Port; 0 takes a free one."
+)
+@click.option("--currency", default="EUR", show_default=True, help="Currency of prices that name none (ISO 4217).")
+@click.option("--passphrase", "sealed", is_flag=True, help=f"Seal the keys; asks, or takes {PASSPHRASE_ENV_VAR}.")
+@click.option(
+    "--from", "archive", type=click.Path(path_type=Path, dir_okay=False), help="Go on with what a host has packed."
+)
+@click.option("--code", help="The code that opens the archive; asks without it.")
+@sheet_option
+@json_option
+@with_examples(
+    "coopnode init --name 'Mill Street Bakery' --currency EUR",
+    "coopnode init --passphrase --sheet recovery.html",
+    "coopnode init --from mill.coopnode",
+)
+@pass_state
+def init(
+    state: CliContext,
+    /,
+    archive: Path | None,
+    code: str | None,
+    *,
+    sealed: bool,
+    sheet: Path | None,
+    as_json: bool,
+    **settings: Any,
+) -> None:
+    """Create a node: data directory, keys and settings.
+
+    With --from, import a node that a host has exported instead.
+    """
+    if archive is not None:
+        if sealed:
+            raise InvalidInputError("The keys in an archive are sealed or not already: leave --passphrase out.")
+        if sheet is not None:
+            raise InvalidInputError(
+                "An archive brings no recovery key: it stands on the sheet that you have. Leave --sheet out."
+            )
+        _import_archive(state.data_dir, archive, code, as_json=as_json)
+        return
+    name = settings["name"]
+    key_passphrase = get_new_passphrase() if sealed else None
+    check_sheet_path(sheet)
+    identity = create_node(state.data_dir, key_passphrase, **settings)
+    if sheet is not None:
+        write_recovery_sheet(sheet, {"name": name, "member": identity["member"], "recovery": identity["recovery"]})
+    if as_json:
+        output.print_json(identity)
+        return
+    output.print_line(f"The node of '{name}' is set up in {identity['folder']}.")
+    output.print_line(f"Member: {identity['member']}")
+    print_recovery_key(identity["recovery"], sheet)
+    if not sealed:
+        output.print_line("The keys lie open on this disk. `coopnode key protect` seals them with a passphrase.")
+    output.print_line("Next: `coopnode coop found NAME`, or `coopnode coop join INVITATION`.")
+
+
+def print_recovery_key(key: str, sheet: Path | None = None) -> None:
+    """Print a recovery key with instructions."""
+    output.print_line()
+    output.print_line("Recovery key, shown this once and kept nowhere:")
+    output.print_line()
+    output.print_line(f"    {key}")
+    output.print_line()
+    output.print_line(
+        "Write it on paper and lock it away. It is the only way back if the keys of this node are stolen:"
+    )
+    output.print_line("`coopnode key rotate --recovery` replaces them with it.")
+    if sheet is None:
+        output.print_line("`coopnode key sheet recovery.html` makes a page of it to print.")
+    else:
+        output.print_line(f"It is on the page {sheet} as well: print that, then delete the file.")
+
+
+def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *, as_json: bool) -> None:
+    """Import an exported node. Options from the command line override the archived settings."""
+    from coopnode.common import config as config_module
+    from coopnode.node.hosting import archive as hosting_archive
+
+    hosting_archive.import_node(archive, code or str(click.prompt("Code of the archive", err=True)), data_dir)
+    click_context = click.get_current_context()
+    overrides = {
+        name: value
+        for name, value in click_context.params.items()
+        if name in ("name", "host", "port", "currency")
+        and click_context.get_parameter_source(name) is ParameterSource.COMMANDLINE
+    }
+    config = replace(config_module.load_config(data_dir.config), **overrides)
+    if overrides:
+        _validate_config(config)
+        config_module.save_config(data_dir.config, config)
+    if as_json:
+        output.print_json({"folder": str(data_dir.path), "name": config.name})
+        return
+    output.print_line(f"The node of '{config.name}' is set up in {data_dir.path}, with all that it had.")
+    output.print_line("Next: `coopnode run`. It first hears what the others know of it, and goes on from there.")
+    output.print_line(
+        "Its host has had its keys: `coopnode key rotate --recovery` replaces them with your sheet of paper."
+    )
+
+
+def create_node(data_dir: DataDirectory, passphrase: str | None, **settings: Any) -> dict[str, str]:
+    """Create a node and return its directory, member ID and recovery key. Raises NodeError if one exists."""
+    from coopnode.common import config as config_module
+    from coopnode.common.environment import Environment
+    from coopnode.core import keystore
+
+    if data_dir.exists():
+        raise NodeError(f"There is a node in {data_dir.path} already. Name another folder with --home.")
+    if data_dir.database.exists():
+        raise NodeError(
+            f"{data_dir.path} holds the database of a node, but not its keys. Put your backup of {data_dir.keys.name} "
+            "back, or name another folder with --home."
+        )
+    config = config_module.NodeConfig(**settings)
+    _validate_config(config)
+    data_dir.create()
+    env = Environment()
+    with data_dir.lock():
+        keys, recovery = keystore.generate_keys(env.random_bytes)
+        config_module.save_config(data_dir.config, config)
+        # Write the keys last: a directory without them counts as empty, so a failed attempt can be retried.
+        keystore.save_keys(data_dir.keys, keys, passphrase, env.random_bytes)
+    return {
+        "folder": str(data_dir.path),
+        "member": keys.identity.member_id.hex(),
+        "recovery": keystore.format_recovery_key(recovery),
+    }
+
+
+def _validate_config(config: Any) -> None:
+    from coopnode.protocol.limits import MAX_NAME_BYTES
+    from coopnode.protocol.validation import is_control
+
+    size = len(config.name.encode(errors="replace"))
+    if not config.name.strip() or size > MAX_NAME_BYTES or any(map(is_control, config.name)):
+        raise InvalidInputError(f"A name has 1 to {MAX_NAME_BYTES} bytes and no control characters.")
+    if len(config.currency) != 3 or not config.currency.isascii() or not config.currency.isupper():
+        raise InvalidInputError(f"'{config.currency}' is not a currency: give three capital letters, such as EUR.")
+
+
+def get_new_passphrase() -> str:
+    """Return a new passphrase from the environment or a prompt."""
+    passphrase = read_passphrase_from_env()
+    if passphrase is None:
+        return prompt_new_passphrase()
+    if not passphrase:
+        raise InvalidInputError("A passphrase may not be empty.")
+    return passphrase
+
+
+def prompt_new_passphrase() -> str:
+    """Prompt for a new passphrase, with confirmation."""
+    return str(click.prompt("New passphrase", hide_input=True, confirmation_prompt=True, err=True))
+
+
+@click.group()
+@with_examples("coopnode profile set --address 'Mill Street 4, 12345 Town' --country DE")
+def profile() -> None:
+    """Manage your public profile."""
+
+
+@profile.command("set")
+@click.option("--name", help="Name; without it that of the settings.")
+@click.option("--text", help="A few sentences about the business.")
+@click.option("--address", help="Postal address.")
+@click.option("--country", help="Two letters (ISO 3166-1).")
+@click.option("--email", help="Address for mail.")
+@click.option("--phone", help="Telephone number.")
+@click.option("--url", help="Web page; begins with https:// or http://.")
+@click.option("--language", "languages", multiple=True, help="A language that is spoken; may be repeated.")
+@click.option("--opening-hours", help="When buyers can come: 'Mo-Fr 8-18, Sa 8-12'.")
+@click.option("--place", help="Latitude and longitude in degrees: 52.5163,13.3777.")
+@json_option
+@with_examples(
+    "coopnode profile set --address 'Mill Street 4, 12345 Town' --country DE --place 52.5163,13.3777",
+    "coopnode profile set --opening-hours 'Mo-Fr 8-18, Sa 8-12' --place 52.5163,13.3777",
+)
+@pass_state
+def set_profile(
+    state: CliContext, /, *, place: str | None, languages: tuple[str, ...], as_json: bool, **given: Any
+) -> None:
+    """Publish your profile, replacing the previous one entirely."""
+    from coopnode.common import config
+
+    fields: dict[str, Any] = {name: value for name, value in given.items() if value is not None}
+    fields.setdefault("name", config.load_config(state.data_dir.config).name)
+    if languages:
+        fields["languages"] = list(languages)
+    if place is not None:
+        fields["place"] = _parse_coordinates(place)
+    response = state.call("profile.set", profile=fields)
+    output.print_published(response, "The profile is set.", as_json=as_json)
+
+
+def _parse_coordinates(text: str) -> dict[str, int]:
+    from decimal import Decimal, InvalidOperation
+
+    try:
+        latitude, longitude = (Decimal(part.strip()) for part in text.split(","))
+        return {"lat_e7": int(latitude.scaleb(7)), "lon_e7": int(longitude.scaleb(7))}
+    except (InvalidOperation, ValueError, OverflowError) as error:
+        raise InvalidInputError(
+            f"'{text}' is not a place: give latitude,longitude in degrees, such as 52.5163,13.3777."
+        ) from error

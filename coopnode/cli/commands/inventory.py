@@ -1,0 +1,167 @@
+"""The `coopnode stock` commands for individual products."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+
+
+@click.group("stock")
+@with_examples("coopnode stock import stock.csv", "coopnode stock set RYE-1KG 12", "coopnode stock list")
+def inventory() -> None:
+    """Manage your products and stock levels."""
+
+
+@inventory.command("set")
+@click.argument("sku")
+@click.argument("quantity")
+@json_option
+@with_examples("coopnode stock set RYE-1KG 12", "coopnode stock set CLOTH-RED 2.5", "coopnode stock set REPAIR in")
+@pass_state
+def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> None:
+    """Set a product's stock: a quantity, `in` or `out`."""
+    values: dict[str, Any] = (
+        {"available": quantity == "in"} if quantity in ("in", "out") else parse_quantity_option(quantity)
+    )
+    response = state.call("stock.set", sku=sku, **values)
+    output.print_published(
+        response,
+        f"{sku}: {quantity}" + (" of stock" if quantity == "out" else " stock" if quantity == "in" else ""),
+        as_json=as_json,
+    )
+
+
+@inventory.command("add")
+@click.argument("sku")
+@click.argument("title", default="")
+@click.option("--price", help="Price, such as 4.20.")
+@click.option("--currency", help="Currency of the price; without it that of the settings.")
+@click.option("--quantity", help="How many there are, such as 12 or 2.5.")
+@click.option("--unit", help="What is counted: piece, kg, litre, m, ... or a UN/ECE code.")
+@click.option("--text", help="Description.")
+@click.option("--brand", help="Who makes it.")
+@click.option("--gtin", help="EAN, UPC or GTIN.")
+@click.option("--category", help="From the general to the particular: 'Food > Bread'.")
+@click.option("--tag", "tags", multiple=True, help="A word under which it shall be found; may be repeated.")
+@click.option("--url", help="Its own web page.")
+@json_option
+@with_examples(
+    "coopnode stock add RYE-1KG 'Rye bread, 1 kg' --price 4.20 --quantity 12 --category 'Food > Bread'",
+    "coopnode stock add MARKER --gtin 4006381333931 --price 1.80",
+)
+@pass_state
+def add_product(
+    state: CliContext, /, sku: str, title: str, *, quantity: str | None, as_json: bool, **given: Any
+) -> None:
+    """Add or replace a product.
+
+    Without TITLE, the title, brand, category, size and image are copied from other members' listings with the same
+    --gtin.
+    """
+    values = {} if quantity is None else parse_quantity_option(quantity)
+    response = state.call("stock.add", sku=sku, listing=_build_listing(state, title, given), **values)
+    output.print_published(response, f"{sku} is in your stock.", as_json=as_json)
+
+
+@inventory.command("remove")
+@click.argument("sku")
+@json_option
+@with_examples("coopnode stock remove RYE-1KG")
+@pass_state
+def remove_product(state: CliContext, sku: str, *, as_json: bool) -> None:
+    """Remove a product from your catalog."""
+    response = state.call("stock.remove", sku=sku)
+    output.print_published(response, f"{sku} is no longer in your stock.", as_json=as_json)
+
+
+@inventory.command("list")
+@click.option("--limit", default=1_000, show_default=True, type=click.IntRange(1, 10_000), help="How many to show.")
+@click.option("--offset", default=0, show_default=True, type=click.IntRange(0), help="How many to pass over.")
+@json_option
+@with_examples("coopnode stock list", "coopnode stock list --limit 100 --offset 1000 --json")
+@pass_state
+def list_stock(state: CliContext, limit: int, offset: int, *, as_json: bool) -> None:
+    """List your products. Unpublished changes are marked with +."""
+    response = state.call("stock.list", limit=limit, offset=offset)
+    if as_json:
+        output.print_json(response)
+        return
+    products = response["articles"]
+    if products:
+        output.print_table((" ", "sku", "title", ">price", ">stock"), [_format_row(product) for product in products])
+    range_note = (
+        f", shown are {offset + 1} to {offset + len(products)}" if 0 < len(products) < response["total"] else ""
+    )
+    output.print_line(f"{output.pluralize(response['total'], 'article')}{range_note}.")
+    output.print_publishing_status(response)
+
+
+def _format_row(product: dict[str, Any]) -> tuple[str, str, str, str, str]:
+    return (
+        "+" if product["waits"] else "",
+        product["sku"],
+        product["title"],
+        product["price"] or "",
+        output.format_stock(product),
+    )
+
+
+def parse_quantity_option(text: str) -> dict[str, Any]:
+    """Parse a quantity into `{"quantity_milli": ...}`. Raises InvalidInputError."""
+    from coopnode.common.errors import ParseError
+    from coopnode.common.money import parse_quantity
+
+    try:
+        return {"quantity_milli": parse_quantity(text)}
+    except ParseError as error:
+        raise InvalidInputError(f"{error}. Give a number such as 12 or 2.5.") from error
+
+
+def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> dict[str, Any]:
+    """Build a listing from the options of `stock add`, using the importers' parsers."""
+    from coopnode.common import money
+    from coopnode.common.errors import ParseError
+    from coopnode.inventory.importers import fields
+
+    listing: dict[str, Any] = {} if title else _fetch_product_data(state, options["gtin"])
+    title = title or listing.get("title", "")
+    listing |= {name: options[name] for name in ("text", "brand", "url") if options[name] is not None}
+    try:
+        listing["title"] = fields.parse_title(title)
+        if options["price"] is not None:
+            currency = options["currency"] or _get_default_currency(state)
+            listing.update(price_minor=money.parse_price(options["price"], currency), currency=currency)
+        if options["gtin"] is not None:
+            listing["gtin"] = fields.parse_gtin(options["gtin"])
+        if options["unit"] is not None:
+            listing["unit"] = fields.parse_unit_code(options["unit"])
+    except ParseError as error:
+        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+    if options["category"] is not None:
+        listing["category"] = fields.parse_category_path(options["category"])
+    if options["tags"]:
+        listing["tags"] = list(options["tags"])
+    return listing
+
+
+def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
+    """Return other members' data for a GTIN, and tell the user where it came from."""
+    if gtin is None:
+        raise InvalidInputError("Say what it is: a title, or a --gtin that other members sell.")
+    response = state.call("stock.known", gtin=gtin)
+    if not response["said"]:
+        raise InvalidInputError(f"No member sells {gtin} yet: say yourself what it is.")
+    output.print_note(f"Taken over from {', '.join(response['sellers'][:3])}: check it with `coopnode stock list`.")
+    values: dict[str, Any] = response["said"]
+    return values
+
+
+def _get_default_currency(state: CliContext) -> str:
+    from coopnode.common import config
+
+    return config.load_config(state.data_dir.config).currency

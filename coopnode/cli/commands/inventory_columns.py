@@ -1,0 +1,82 @@
+"""Column mapping for `coopnode stock import FILE --map`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from coopnode.cli import output
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import InvalidInputError
+from coopnode.inventory.importers import pipeline as import_pipeline
+
+if TYPE_CHECKING:
+    from coopnode.inventory.importers.column_mapping import ColumnMapping, ColumnSuggestion
+    from coopnode.inventory.importers.tables import TableSource
+
+
+def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Iterable[str], *, interactive: bool) -> None:
+    """Determine and save the column mapping of `file`, applying `changes` such as "VK=price".
+
+    Raises InvalidInputError for an invalid mapping, and an error if the file is unreadable.
+    """
+    from coopnode.common.errors import ParseError
+    from coopnode.inventory.importers import column_mapping
+    from coopnode.inventory.importers.reader import open_table
+
+    saved_mapping = import_pipeline.load_column_mappings(data_dir, file)
+    table = open_table(file, saved_mapping)
+    suggestions = column_mapping.suggest_mapping(table, saved_mapping(table.names))
+    mapping = {column: suggestion.field for column, suggestion in zip(table.columns, suggestions, strict=True)}
+    for change in changes:
+        _apply_change(mapping, change)
+    while interactive:
+        _print_mapping(table, suggestions, mapping)
+        reply = click.prompt("Right? Press Enter, or change a column (VK=price)", default="", show_default=False)
+        try:
+            if not reply.strip():
+                column_mapping.validate_mapping(mapping)
+                break
+            _apply_change(mapping, reply)
+        except (ParseError, InvalidInputError) as error:
+            output.print_note(str(error))
+    try:
+        column_mapping.validate_mapping(mapping)
+    except ParseError as error:
+        raise InvalidInputError(f"{file.name}: {error}.") from error
+    import_pipeline.save_column_mapping(data_dir, table.columns, mapping)
+
+
+def _apply_change(mapping: dict[str, str], change: str) -> None:
+    """Apply a change such as "VK=price". The column previously mapped to that field is skipped."""
+    from coopnode.inventory.importers.column_mapping import ATTRIBUTE_FIELD, FIELD_LABELS, IGNORED
+
+    name, equals, field = change.rpartition("=")
+    column, field = " ".join(name.split()).casefold(), field.strip().casefold()
+    if not equals or column not in mapping:
+        raise InvalidInputError(f"'{change[:60]}' names no column: write its name, = and what it is, such as VK=price.")
+    if field and field not in FIELD_LABELS:
+        raise InvalidInputError(
+            f"'{field[:40]}' is nothing that a column can be. It can be: {', '.join(FIELD_LABELS)}; or nothing."
+        )
+    if field != ATTRIBUTE_FIELD:
+        for other, other_field in mapping.items():
+            if other_field == field:
+                mapping[other] = IGNORED
+    mapping[column] = field
+
+
+def _print_mapping(table: TableSource, suggestions: Iterable[ColumnSuggestion], mapping: ColumnMapping) -> None:
+    rows = [
+        (
+            suggestion.name,
+            mapping[column] or "-",
+            suggestion.reason if mapping[column] == suggestion.field else suggestion.reason.USER_CHOICE,
+            ", ".join(example[:30] for example in suggestion.examples),
+        )
+        for column, suggestion in zip(table.columns, suggestions, strict=True)
+    ]
+    output.print_table(("column", "is", "because", "says"), rows)

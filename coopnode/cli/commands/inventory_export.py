@@ -1,0 +1,35 @@
+"""The `coopnode stock export` command."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+
+
+@click.command()
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@click.option(
+    "--format",
+    "form",
+    default="auto",
+    show_default=True,
+    help="auto (by the end of the file's name), csv, ndjson, google, google-tsv, dfc or ubl.",
+)
+@json_option
+@with_examples("coopnode stock export stock.csv", "coopnode stock export feed.xml", "coopnode stock export hub.jsonld")
+@pass_state
+def export(state: CliContext, file: Path, form: str, *, as_json: bool) -> None:
+    """Export all your products, including unpublished ones.
+
+    An existing file is overwritten. `coopnode stock import` reads csv and ndjson exports back without loss.
+    """
+    # The node writes the file and may have a different working directory.
+    response = state.call("stock.export", file=str(file.absolute()), form=form)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"{output.pluralize(response['articles'], 'article')} written to {file}.")

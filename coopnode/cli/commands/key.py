@@ -1,0 +1,204 @@
+"""The `coopnode key` commands: manage this member's signing keys."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key, prompt_new_passphrase
+from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
+from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError, NodeError
+
+
+@click.group()
+@with_examples("coopnode key rotate")
+def key() -> None:
+    """Rotate, encrypt and inspect this member's keys."""
+
+
+@key.command("rotate")
+@click.option("--recovery", is_flag=True, help="Use the recovery key from paper: asks for it.")
+@sheet_option
+@json_option
+@with_examples("coopnode key rotate", "coopnode key rotate --recovery --sheet recovery.html")
+@pass_state
+def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None, as_json: bool) -> None:
+    """Switch to a new signing key, effective immediately.
+
+    If this node's keys were stolen, use --recovery to replace the rotation key as well. A recovery key works only once,
+    so you get a new one.
+    """
+    state.data_dir.check_exists()
+    if sheet is not None and not recovery:
+        raise InvalidInputError("Your recovery key stays as it is. `coopnode key sheet FILE` makes a page of it.")
+    check_sheet_path(sheet)
+    key_passphrase = get_key_passphrase(state.data_dir)
+    recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True)) if recovery else None
+    with state.open_client(key_passphrase) as client:
+        response = client.call("key.rotate", recovery=recovery_key, passphrase=key_passphrase)
+        if sheet is not None:
+            write_recovery_sheet(sheet, client.call("key.paper", recovery=response["recovery"]))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"The new key holds from epoch {response['epoch']} on: {response['key']}")
+        if recovery:
+            print_recovery_key(response["recovery"], sheet)
+        output.print_line("Make a new backup of the data folder: older ones hold the old key.")
+
+
+@key.command("protect")
+@json_option
+@with_examples("coopnode key protect")
+@pass_state
+def encrypt_keys(state: CliContext, *, as_json: bool) -> None:
+    """Encrypt the keys with a passphrase, or change it.
+
+    The node asks for the passphrase at every start. For a service, set COOPNODE_PASSPHRASE or COOPNODE_PASSPHRASE_FILE.
+    """
+    state.data_dir.check_exists()
+    before = get_key_passphrase(state.data_dir)
+    # The environment holds the current passphrase, so the new one must be prompted for.
+    new = get_new_passphrase() if before is None else prompt_new_passphrase()
+    _change_passphrase(state, before, new, as_json=as_json)
+
+
+@key.command("unprotect")
+@json_option
+@with_examples("coopnode key unprotect")
+@pass_state
+def decrypt_keys(state: CliContext, *, as_json: bool) -> None:
+    """Store the keys unencrypted, without a passphrase."""
+    state.data_dir.check_exists()
+    _change_passphrase(state, get_key_passphrase(state.data_dir), None, as_json=as_json)
+
+
+def _change_passphrase(state: CliContext, current: str | None, new: str | None, *, as_json: bool) -> None:
+    with state.open_client(current) as client:
+        response = client.call("key.protect", passphrase=current, new=new)
+    if as_json:
+        output.print_json(response)
+    elif response["sealed"]:
+        output.print_line(
+            "The keys are sealed. Without the passphrase nobody can start this node, and nobody can tell it you."
+        )
+        output.print_line("Backups of before hold them as they were: make a new one, and delete those.")
+    else:
+        output.print_line("The keys lie open now: whoever can read this disk can speak for you.")
+
+
+@key.command("sheet")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
+@json_option
+@with_examples("coopnode key sheet recovery.html")
+@pass_state
+def create_recovery_sheet(state: CliContext, *, file: Path, as_json: bool) -> None:
+    """Write a printable recovery sheet to FILE.
+
+    The sheet has your recovery key, its QR code and instructions. The node does not store the key, so this command
+    prompts for it and verifies it.
+    """
+    check_sheet_path(file)
+    state.data_dir.check_exists()
+    recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True))
+    write_recovery_sheet(file, state.call("key.paper", recovery=recovery_key))
+    if as_json:
+        output.print_json({"file": str(file)})
+    else:
+        output.print_line(f"This is your recovery key. Print {file}, then delete it.")
+
+
+@key.command("show")
+@json_option
+@with_examples("coopnode key show")
+@pass_state
+def show_key(state: CliContext, *, as_json: bool) -> None:
+    """Show whether the co-op accepts this node's key."""
+    response = state.call("key.show")
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"Member: {response['member']}")
+    output.print_line(f"Key: {response['key']}, from epoch {response['epoch']} on")
+    output.print_line(KEY_STATE_MESSAGES[response["state"]])
+    if response["line"] is not None:
+        _print_rekey_instructions(response)
+
+
+KEY_STATE_MESSAGES = {
+    "holds": "It holds: the members believe what this node signs.",
+    "claimed": "The members have not voted for it yet. Keep the node running: it goes on by itself when they have.",
+    "contested": (
+        "Another change of your key contradicts it, so somebody else has your keys. With the recovery key from paper "
+        "you settle it alone: `coopnode key rotate --recovery`. Without it, the members must vote."
+    ),
+    "replaced": (
+        "The co-op has another key of this member on record. If you have changed it on another machine, put the key "
+        "file from there here. After the restore of an older backup, `coopnode key rotate` makes one that holds. If "
+        "you have lost it, begin in a fresh folder with `coopnode key regain`."
+    ),
+}
+"""Explanation of each key state."""
+
+
+def _print_rekey_instructions(response: dict[str, Any]) -> None:
+    output.print_line()
+    output.print_line(
+        "Send this line to another member, who proposes it with `coopnode vote propose TITLE --rekey LINE`:"
+    )
+    output.print_line()
+    output.print_line(response["line"])
+    output.print_line()
+    output.print_line(
+        f"Its number is {response['check']}. Read it to the members on the phone, so that they know it is yours."
+    )
+
+
+@key.command("regain")
+@click.argument("invitation")
+@click.argument("member")
+@click.option("--recovery", is_flag=True, help="Use the recovery key from paper: asks for it. Nobody must vote then.")
+@sheet_option
+@json_option
+@with_examples(
+    "coopnode key regain coopnode:... 'Mill Street Bakery' --recovery",
+    "coopnode key regain coopnode:... 'Mill Street Bakery'",
+)
+@pass_state
+def recover_identity(
+    state: CliContext, invitation: str, member: str, *, recovery: bool, sheet: Path | None, as_json: bool
+) -> None:
+    """Recover the identity of MEMBER after losing all data.
+
+    Run this in a new data directory (`coopnode init`) with any INVITATION from another member. It creates new keys.
+    With the recovery key they are valid immediately; otherwise the members must vote.
+    """
+    state.data_dir.check_exists()
+    check_sheet_path(sheet)
+    recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True)) if recovery else None
+    key_passphrase = get_key_passphrase(state.data_dir)
+    with state.open_client(key_passphrase) as client:
+        if client.is_running:
+            raise NodeError("A node is running in this folder. Stop it first: `coopnode stop`.")
+        response = client.call(
+            "key.regain", invitation=invitation, member=member, passphrase=key_passphrase, recovery=recovery_key
+        )
+    if sheet is not None:
+        write_recovery_sheet(sheet, response)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"New keys are made for '{response['name']}' ({response['member']}) of '{response['coop']}'.")
+    print_recovery_key(response["recovery"], sheet)
+    output.print_line("What `init` and older sheets show is void.")
+    if response["line"] is None:
+        output.print_line("Next: `coopnode run`. The node takes your catalogue back from the others, and goes on.")
+        return
+    _print_rekey_instructions(response)
+    output.print_line(
+        "Next: `coopnode run`. When the vote is carried, the node takes your catalogue back from the others."
+    )

@@ -1,0 +1,203 @@
+"""The `coopnode coop` commands for membership: roster, tellers, applications and attestations."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.governance import parsing as governance_parsing
+
+SHORT_ID_LENGTH = 12
+
+
+@click.command("roster")
+@click.option("--all", "everything", is_flag=True, help="Also those who have left or were expelled.")
+@json_option
+@with_examples("coopnode coop roster")
+@pass_state
+def show_roster(state: CliContext, *, everything: bool, as_json: bool) -> None:
+    """List members with their status and attestations."""
+    response = state.call("coop.roster")
+    if as_json:
+        output.print_json(response)
+        return
+    former = [entry for entry in response["members"] if entry["status"] in ("left", "expelled")]
+    visible = [entry for entry in response["members"] if everything or entry not in former]
+    columns = ("member", "id", "standing", "since", "brought in by", "vouched")
+    output.print_table(columns, [_format_roster_row(entry) for entry in visible])
+    voter_count = sum(entry["status"] == "active" for entry in response["members"])
+    output.print_line(
+        f"{output.pluralize(len(response['members']) - len(former), 'member')}, {voter_count:,} with a vote."
+    )
+    if former and not everything:
+        output.print_line(f"{output.pluralize(len(former), 'former member')}: `coopnode coop roster --all`.")
+
+
+def _format_roster_row(entry: dict[str, Any]) -> tuple[str, ...]:
+    status = {
+        "active": "has a vote",
+        "newcomer": f"has a vote from {output.format_time(entry['votes_from_ms'] or 0)} on",
+        "associate": "associate, no vote",
+        "dormant": "dormant, no vote",
+        "suspended": f"suspended until {output.format_time(entry['suspended_until_ms'] or 0)}",
+    }.get(entry["status"], entry["status"])
+    since, sponsor = output.format_time(entry["since_ms"]), entry["sponsor_name"] or "founder"
+    return entry["name"], entry["member"][:SHORT_ID_LENGTH], status, since, sponsor, ", ".join(entry["criteria"])
+
+
+@click.command("tellers")
+@json_option
+@with_examples("coopnode coop tellers")
+@pass_state
+def show_tellers(state: CliContext, *, as_json: bool) -> None:
+    """Show the tellers, their quorum and other office holders."""
+    response = state.call("coop.tellers")
+    if as_json:
+        output.print_json(response)
+        return
+    rows = [
+        (entry["name"], entry["member"][:SHORT_ID_LENGTH], "elected" if entry["elected"] else "")
+        for entry in response["tellers"]
+    ]
+    output.print_table(("teller", "id", ""), rows)
+    needed = response["needed"]
+    tolerated = needed["may_be_away"]
+    text = f"{tolerated:,} of them may be away" if tolerated else "none may be away"
+    output.print_line(
+        f"A decision is official when {needed['quorum']:,} of {needed['tellers']:,} have signed it: {text}."
+    )
+    if response["elected_until_ms"]:
+        output.print_line(f"The elected ones are so until {output.format_time(response['elected_until_ms'])}.")
+    if response["warning"]:
+        output.print_line(response["warning"])
+    if response["offices"]:
+        output.print_line()
+        offices = [(name, entry) for name, holders in sorted(response["offices"].items()) for entry in holders]
+        output.print_table(
+            ("office", "held by", "until"),
+            [(name, entry["name"], output.format_time(entry["until_ms"])) for name, entry in offices],
+        )
+
+
+@click.command("applications")
+@json_option
+@with_examples("coopnode coop applications")
+@pass_state
+def list_applications(state: CliContext, *, as_json: bool) -> None:
+    """List pending membership applications."""
+    response = state.call("coop.applications")
+    if as_json:
+        output.print_json(response)
+        return
+    pending = response["applications"]
+    rows = [
+        (
+            entry["name"],
+            entry["member"][:SHORT_ID_LENGTH],
+            output.format_time(entry["said_ms"]),
+            entry["invited_by"] or "",
+            ", ".join(entry["unmet"]),
+        )
+        for entry in pending
+    ]
+    if rows:
+        output.print_table(("applicant", "id", "applied", "invited by", "not vouched for yet"), rows)
+    output.print_line(f"{output.pluralize(len(pending), 'application')}.")
+    if pending and response["admission"] == "vote":
+        name = pending[0]["member"][:SHORT_ID_LENGTH]
+        output.print_line(f"Members are admitted by vote: coopnode vote propose 'Admit ...' --admit {name}")
+    if any(entry["unmet"] for entry in pending):
+        output.print_line("Members vouch with: coopnode coop vouch ID CRITERION --until 1y")
+
+
+@click.command("vouch")
+@click.argument("member")
+@click.argument("criterion")
+@click.option(
+    "--until", default="1y", show_default=True, metavar="TIME", help="How long your word holds; 0 takes it back."
+)
+@click.option("--why", default="", help="What you know of it, for all to read.")
+@json_option
+@with_examples("coopnode coop vouch 'Mill Street Bakery' local --until 1y")
+@pass_state
+def attest_member(state: CliContext, member: str, criterion: str, until: str, why: str, *, as_json: bool) -> None:
+    """Attest that a member or applicant meets a CRITERION.
+
+    `coopnode policy` lists the criteria.
+    """
+    duration_ms = governance_parsing.parse_duration(until)
+    until_ms = int(time.time() * 1_000) + duration_ms if duration_ms else 0
+    response = state.call_and_broadcast("coop.vouch", member=member, criterion=criterion, until_ms=until_ms, why=why)
+    if as_json:
+        output.print_json(response)
+    elif until_ms:
+        output.print_line(
+            f"You vouch for {response['name']} until {output.format_time(until_ms)}: {response['question']}"
+        )
+    else:
+        output.print_line(f"You do not vouch for {response['name']} any more: {response['question']}")
+
+
+@click.command("leave")
+@click.option("--why", default="", help="Your reason, for all to read.")
+@click.option("--yes", is_flag=True, help="Do not ask whether you mean it.")
+@json_option
+@with_examples("coopnode coop leave --why 'We close the shop'")
+@pass_state
+def leave_coop(state: CliContext, why: str, *, yes: bool, as_json: bool) -> None:
+    """Leave the co-op. Rejoining requires a vote."""
+    name = state.call("coop.show")["coop"]
+    if not yes:
+        click.confirm(f"Leave '{name}'? Only a vote can take you in again", abort=True, err=True)
+    response = state.call_and_broadcast("coop.leave", why=why)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"You leave '{name}' with the next page of the minute book. Keep the node running until then.")
+
+
+@click.command("wake")
+@json_option
+@with_examples("coopnode coop wake")
+@pass_state
+def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
+    """Reactivate your dormant membership."""
+    response = state.call_and_broadcast("coop.wake")
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line("You have your vote again with the next page of the minute book.")
+
+
+@click.command()
+@click.option("--yes", is_flag=True, help="Do not ask whether you mean it.")
+@json_option
+@with_examples("coopnode coop reconvene")
+@pass_state
+def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
+    """Call on the members to replace unresponsive tellers.
+
+    Use this when decisions have stalled because too many tellers are offline. It requires more than two thirds of the
+    members, and the tellers get a grace period to return.
+    """
+    if not yes:
+        click.confirm(
+            "Go on without the tellers that do not answer? Members who do not call lose their vote",
+            abort=True,
+            err=True,
+        )
+    response = state.call_and_broadcast("coop.reconvene")
+    if as_json:
+        output.print_json(response)
+        return
+    from coopnode.governance.labels import format_duration
+
+    calls, needed, wait = response["calls"], response["needed"], format_duration(response["wait_ms"])
+    output.print_line(
+        f"{output.pluralize(calls, 'member')} of {needed:,} needed {'calls' if calls == 1 else 'call'} for it."
+    )
+    output.print_line(f"When there are enough, the tellers have {wait} to come back; then the others go on.")

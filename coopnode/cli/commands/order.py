@@ -1,0 +1,263 @@
+"""The `coopnode order` commands for viewing and placing orders, and `coopnode letters`.
+
+Commands that add events to an existing order are in `order_actions`.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands.order_actions import (
+    SHORT_ID_LENGTH,
+    order,
+    parse_amount_option,
+    parse_sku_quantity,
+    print_event_result,
+    print_order,
+)
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+
+ORDER_FILTERS = ("all", "orders", "open", "closed", "offers")
+
+
+# Viewing
+
+
+@order.command("list")
+@click.option("--bought", is_flag=True, help="What you have bought, not what you sell.")
+@click.option("--waiting", is_flag=True, help="Only those in which you have something to do.")
+@click.option(
+    "--show", "shown", type=click.Choice(ORDER_FILTERS), default="orders", show_default=True, help="Which ones."
+)
+@click.option("--find", "text", default="", help="A number, a name or an article.")
+@click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="At most so many.")
+@json_option
+@with_examples("coopnode order list --waiting", "coopnode order list --bought --find mill")
+@pass_state
+def list_orders(
+    state: CliContext, *, bought: bool, waiting: bool, shown: str, text: str, limit: int, as_json: bool
+) -> None:
+    """List orders, starting with those that need your action."""
+    side = "buyer" if bought else "seller"
+    response = state.call("order.list", side=side, waiting=waiting, show=shown, text=text, limit=limit)
+    if as_json:
+        output.print_json(response)
+        return
+    if not response["orders"]:
+        output.print_line("Nothing waits for you." if waiting else "There is no such order.")
+        return
+    from coopnode.sales.orders import labels as order_labels
+
+    rows = [
+        (
+            entry["number"] or entry["thread"][:SHORT_ID_LENGTH],
+            order_labels.get_status_label(entry["status"]),
+            order_labels.get_next_action_label(entry["waits_for"]),
+            entry["person"]
+            or (f"guest of {entry['member_name']}" if entry["for_guest"] and not bought else entry["member_name"]),
+            "" if entry["total"] is None else entry["total"]["text"],
+            output.format_time(entry["changed_ms"])[:16],
+        )
+        for entry in response["orders"]
+    ]
+    output.print_table(("order", "stands", "you", "seller" if bought else "buyer", ">total", "changed"), rows)
+    if response["total"] > len(rows):
+        output.print_note(f"And {response['total'] - len(rows):,} more: --limit shows them.")
+
+
+@order.command("show")
+@click.argument("name", metavar="ORDER")
+@json_option
+@with_examples("coopnode order show 2027-00012")
+@pass_state
+def show_order(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Show an order with its lines, shipments and history."""
+    response = state.call("order.show", order=name)
+    if as_json:
+        output.print_json(response)
+    else:
+        print_order(response)
+
+
+@order.command("pick")
+@json_option
+@with_examples("coopnode order pick")
+@pass_state
+def show_pick_list(state: CliContext, *, as_json: bool) -> None:
+    """Show the pick list for all accepted orders."""
+    response = state.call("order.pick")
+    if as_json:
+        output.print_json(response)
+    elif response["articles"]:
+        rows = []
+        for entry in response["articles"]:
+            breakdown = ", ".join(f"{demand['packs']} for {demand['number']}" for demand in entry["orders"])
+            rows.append((entry["packs"], entry["sku"], entry["title"], breakdown))
+        output.print_table((">packs", "sku", "article", "orders"), rows)
+    else:
+        output.print_line("There is nothing to pick.")
+
+
+@order.command("export")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
+@click.option("--bought", is_flag=True, help="What you have bought, not what you sell.")
+@click.option(
+    "--show", "shown", type=click.Choice(ORDER_FILTERS), default="orders", show_default=True, help="Which ones."
+)
+@click.option("--find", "text", default="", help="A number, a name or an article.")
+@json_option
+@with_examples("coopnode order export orders.csv --show closed")
+@pass_state
+def export_orders(state: CliContext, file: Path, *, bought: bool, shown: str, text: str, as_json: bool) -> None:
+    """Export orders to FILE as CSV, one row per order line."""
+    arguments = {"side": "buyer" if bought else "seller", "show": shown, "text": text}
+    written = 0
+    with state.open_client() as client, file.open("w", encoding="utf-8", newline="") as table:
+        while True:
+            batch = client.call("order.table", **arguments, offset=written)
+            table.write(batch["csv"])
+            written += batch["orders"]
+            if not batch["orders"]:
+                break
+    if as_json:
+        output.print_json({"file": str(file), "orders": written})
+    else:
+        output.print_line(f"{output.pluralize(written, 'order')} in {file}.")
+
+
+@order.command("document")
+@click.argument("name", metavar="ORDER")
+@click.argument("kind", type=click.Choice(["order", "confirmation", "parcel", "invoice", "credit"]))
+@click.option("--number", default="", help="Of the parcel, invoice or credit note; without it the latest.")
+@click.option("--file", type=click.Path(path_type=Path, dir_okay=False, writable=True), help="Where to write it.")
+@json_option
+@with_examples("coopnode order document 2027-00012 invoice", "coopnode order document 2027-00012 parcel --number 2")
+@pass_state
+def save_document(state: CliContext, name: str, kind: str, *, number: str, file: Path | None, as_json: bool) -> None:
+    """Save an order document as UBL 2.1 for accounting."""
+    response = state.call("order.paper", order=name, paper=kind, number=number)
+    path = file or Path(response["file"])
+    path.write_text(response["ubl"], "utf-8")
+    if as_json:
+        output.print_json({"file": str(path), "number": response["number"]})
+    else:
+        output.print_line(f"Written to {path}.")
+
+
+@click.command("letters")
+@json_option
+@with_examples("coopnode letters")
+@pass_state
+def show_outbox(state: CliContext, *, as_json: bool) -> None:
+    """Show undelivered messages, which are being retried."""
+    response = state.call("mail.list")
+    if as_json:
+        output.print_json(response)
+        return
+    for entry in response["letters"]:
+        output.print_line(entry["said"])
+    if response["total"] > len(response["letters"]):
+        output.print_note(f"And {response['total'] - len(response['letters']):,} more.")
+    if not response["letters"]:
+        output.print_line("Every letter has arrived.")
+    if response["relays"]:
+        names = ", ".join(entry["member_name"] for entry in response["relays"])
+        output.print_note(f"While this node is away, letters to you are kept by: {names}.")
+    else:
+        output.print_note(
+            "Nobody keeps letters to you while this node is away: no other member's node can be called for that."
+        )
+
+
+# Buying
+
+
+@order.command("buy")
+@click.argument("member")
+@click.argument("items", nargs=-1, required=True)
+@click.option("--most", help="Order at once if goods and delivery cost no more than this.")
+@click.option("--currency", help="Currency of --most; without it that of the settings.")
+@click.option("--way", default="", help="Name of the way of delivery; without it the cheapest.")
+@click.option("--name", help="Who gets it; the seller alone reads this.")
+@click.option("--address", help="Street and number.")
+@click.option("--postcode", help="Postcode.")
+@click.option("--city", help="Town.")
+@click.option("--country", help="Two letters (ISO 3166-1).")
+@click.option("--email", help="Where the seller may write to.")
+@click.option("--phone", help="Where the seller may call.")
+@json_option
+@with_examples(
+    "coopnode order buy 'Harbour Mill' flour-1kg=6 salt --most 25",
+    "coopnode order buy 4fe1a2 flour-1kg=6 --way parcel --address 'Lake Street 1' --postcode 6003 --city Lucerne",
+)
+@pass_state
+def buy_items(
+    state: CliContext,
+    /,
+    member: str,
+    items: tuple[str, ...],
+    *,
+    most: str | None,
+    currency: str | None,
+    way: str,
+    as_json: bool,
+    **person: str | None,
+) -> None:
+    """Buy ITEMS (SKU or SKU=QUANTITY) from MEMBER.
+
+    MEMBER is a name or ID prefix. Without --most you get a quote first, which you then `confirm`.
+    """
+    from coopnode.common import config
+
+    details = {name: text for name, text in person.items() if text}
+    if "country" in details:
+        details["country"] = details["country"].upper()
+    arguments: dict[str, Any] = {
+        "member": member,
+        "items": [[sku, 1 if quantity is None else quantity] for sku, quantity in map(parse_sku_quantity, items)],
+        "person": details,
+    }
+    arguments["where"] = {name: details[name] for name in ("country", "postcode") if name in details}
+    if most is not None:
+        currency_code = (currency or config.load_config(state.data_dir.config).currency).upper()
+        arguments["agreed"] = {
+            "most_minor": parse_amount_option(most, currency_code),
+            "currency": currency_code,
+            "way": way,
+        }
+    response = state.call_and_broadcast("order.buy", **arguments)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(
+            f"Asked {response['member_name']}. `coopnode order show {response['thread'][:SHORT_ID_LENGTH]}` "
+            "says what comes of it."
+        )
+
+
+@order.command("confirm")
+@click.argument("name", metavar="ORDER")
+@click.option("--way", default="", help="Name of the way of delivery; without it the first that is offered.")
+@click.option("--reference", help="Your own number for it.")
+@json_option
+@with_examples("coopnode order confirm 7c1f --way parcel")
+@pass_state
+def confirm_quote(state: CliContext, name: str, *, way: str, reference: str | None, as_json: bool) -> None:
+    """Accept a seller's quote and place the order."""
+    details = state.call("order.show", order=name, side="buyer")
+    shipping_methods = [entry["name"] for entry in (details["quote"] or {"delivery": []})["delivery"]]
+    if way and way not in shipping_methods:
+        raise InvalidInputError(
+            f"'{way}' is not among the ways of delivery: {', '.join(shipping_methods) or 'there is no offer yet'}."
+        )
+    fields = {"delivery": shipping_methods.index(way) if way else 0} | ({"reference": reference} if reference else {})
+    print_event_result(
+        state.call_and_broadcast("order.do", order=name, side="buyer", step="order", said=fields),
+        "order",
+        as_json=as_json,
+    )

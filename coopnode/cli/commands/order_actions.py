@@ -1,0 +1,458 @@
+"""The `coopnode order` commands that add an event to an order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, F, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+
+SHORT_ID_LENGTH = 8
+"""Length of the ID prefix that identifies an order without a number."""
+SELLER, BUYER = "seller", "buyer"
+_EVENTS_WITH_AMOUNTS = frozenset({"accept", "bill", "credit", "order", "paid", "parcel", "pay", "refund"})
+"""Events whose amounts the node fills in, and which are therefore printed back."""
+
+
+@click.group()
+@with_examples("coopnode order list", "coopnode order accept 7c1f", "coopnode order send 2027-00012 --carrier DHL")
+def order() -> None:
+    """Manage orders. ORDER is an order number or ID prefix."""
+
+
+def _order_argument(function: F) -> F:
+    return click.argument("name", metavar="ORDER")(function)
+
+
+def _lines_option(function: F) -> F:
+    text = "Only this article; may be repeated. Without it: all that there is."
+    return click.option("--line", "lines", multiple=True, metavar="SKU[=PACKS]", help=text)(function)
+
+
+def _text_option(function: F) -> F:
+    return click.option("--text", help="What the other side reads with it.")(function)
+
+
+def _payment_options(function: F) -> F:
+    function = click.option("--how", help="Such as cash, or bank transfer.")(function)
+    return click.option("--amount", help="How much; without it what is open. With a minus: what was said by mistake.")(
+        function
+    )
+
+
+# Seller actions
+
+
+@order.command("accept")
+@_order_argument
+@_lines_option
+@_text_option
+@json_option
+@with_examples(
+    "coopnode order accept 7c1f", "coopnode order accept 7c1f --line flour-1kg=4 --text 'The rest is sold out.'"
+)
+@pass_state
+def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
+    """Accept an order in full or in part."""
+    _submit_event(state, name, "accept", SELLER, as_json=as_json, lines=lines, quantity_key="ordered", text=text)
+
+
+@order.command("refuse")
+@_order_argument
+@click.option("--why", required=True, help="What the buyer reads.")
+@json_option
+@with_examples("coopnode order refuse 7c1f --why 'We are closed this week.'")
+@pass_state
+def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> None:
+    """Reject an order."""
+    _submit_event(state, name, "refuse", SELLER, as_json=as_json, why=why)
+
+
+@order.command("send")
+@_order_argument
+@_lines_option
+@click.option("--carrier", help="Who carries it.")
+@click.option("--track", help="Number or link to follow it.")
+@click.option("--parcel", type=click.IntRange(1), help="A parcel that is packed already; without it a new one.")
+@_text_option
+@json_option
+@with_examples(
+    "coopnode order send 2027-00012 --carrier DHL --track 0034043", "coopnode order send 2027-00012 --line salt"
+)
+@pass_state
+def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **said: Any) -> None:
+    """Mark all or part of an order as shipped."""
+    _submit_event(
+        state, name, "parcel", SELLER, as_json=as_json, lines=lines, quantity_key="open", shipment_state="sent", **said
+    )
+
+
+@order.command("ready")
+@_order_argument
+@_lines_option
+@click.option("--where", help="Where it lies, if not in your shop.")
+@_text_option
+@json_option
+@with_examples("coopnode order ready 2027-00012 --where 'At the back door'")
+@pass_state
+def mark_ready(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **said: Any) -> None:
+    """Mark items as ready for pickup."""
+    _submit_event(
+        state, name, "parcel", SELLER, as_json=as_json, lines=lines, quantity_key="open", shipment_state="ready", **said
+    )
+
+
+@order.command("take-back")
+@_order_argument
+@_lines_option
+@_text_option
+@json_option
+@with_examples("coopnode order take-back 2027-00012")
+@pass_state
+def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
+    """Receive returned items and restock them."""
+    _submit_event(state, name, "take_back", SELLER, as_json=as_json, lines=lines, quantity_key="returned", text=text)
+
+
+@order.command("paid")
+@_order_argument
+@_payment_options
+@json_option
+@with_examples("coopnode order paid 2027-00012 --amount 12.50")
+@pass_state
+def confirm_payment(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
+    """Confirm the buyer's payment."""
+    _submit_event(state, name, "paid", SELLER, as_json=as_json, amount=amount, how=how)
+
+
+@order.command("refund")
+@_order_argument
+@_payment_options
+@json_option
+@with_examples("coopnode order refund 2027-00012 --amount 2.50 --how cash")
+@pass_state
+def record_refund(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
+    """Record a refund. This does not transfer any money."""
+    _submit_event(state, name, "refund", SELLER, as_json=as_json, amount=amount, how=how)
+
+
+@order.command("complete")
+@_order_argument
+@json_option
+@with_examples("coopnode order complete 2027-00012")
+@pass_state
+def complete_order(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Complete a delivered order."""
+    _submit_event(state, name, "complete", SELLER, as_json=as_json)
+
+
+@order.command("invoice")
+@_order_argument
+@_lines_option
+@_text_option
+@json_option
+@with_examples("coopnode order invoice 2027-00012", "coopnode order invoice 2027-00012 --line flour-1kg=4")
+@pass_state
+def issue_invoice(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
+    """Issue an invoice for all or some uninvoiced items."""
+    _submit_event(state, name, "bill", SELLER, as_json=as_json, lines=lines, quantity_key="unbilled", text=text)
+
+
+@order.command("credit")
+@_order_argument
+@_lines_option
+@click.option("--invoice", "bill", help="Number of the invoice that it takes back; without it the one that fits.")
+@click.option("--whole", is_flag=True, help="Take all of it back, the delivery too, to write it anew.")
+@_text_option
+@json_option
+@with_examples("coopnode order credit 2027-00012", "coopnode order credit 2027-00012 --whole")
+@pass_state
+def issue_credit_note(
+    state: CliContext,
+    name: str,
+    *,
+    lines: tuple[str, ...],
+    as_json: bool,
+    bill: str | None,
+    whole: bool,
+    text: str | None,
+) -> None:
+    """Issue a credit note for returned or canceled items."""
+    if whole:
+        print_event_result(
+            state.call_and_broadcast("order.retract", order=name, invoice=bill or "", text=text or ""),
+            "credit",
+            as_json=as_json,
+        )
+        return
+    _submit_event(
+        state, name, "credit", SELLER, as_json=as_json, lines=lines, quantity_key="taken_back", bill=bill, text=text
+    )
+
+
+# Buyer actions
+
+
+@order.command("receive")
+@_order_argument
+@_lines_option
+@click.option("--parcel", type=click.IntRange(1), help="Only this parcel.")
+@_text_option
+@json_option
+@with_examples("coopnode order receive 2027-00012")
+@pass_state
+def mark_received(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **said: Any) -> None:
+    """Mark items as received."""
+    _submit_event(state, name, "receive", BUYER, as_json=as_json, lines=lines, quantity_key="underway", **said)
+
+
+@order.command("return")
+@_order_argument
+@_lines_option
+@click.option("--why", required=True, help="What the seller reads.")
+@json_option
+@with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --why 'The bag is open.'")
+@pass_state
+def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], why: str, as_json: bool) -> None:
+    """Request a return."""
+    _submit_event(
+        state,
+        name,
+        "return",
+        BUYER,
+        as_json=as_json,
+        lines=lines,
+        quantity_key="returnable",
+        explicit_lines=True,
+        why=why,
+    )
+
+
+@order.command("pay")
+@_order_argument
+@_payment_options
+@json_option
+@with_examples("coopnode order pay 2027-00012 --how 'bank transfer'")
+@pass_state
+def report_payment(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
+    """Report a payment. This does not transfer any money."""
+    _submit_event(state, name, "pay", BUYER, as_json=as_json, amount=amount, how=how)
+
+
+@order.command("dispute")
+@_order_argument
+@click.argument("text")
+@json_option
+@with_examples("coopnode order dispute 2027-00012 'One bag is open.'")
+@pass_state
+def open_dispute(state: CliContext, name: str, text: str, *, as_json: bool) -> None:
+    """Report a problem to the seller."""
+    _submit_event(state, name, "dispute", BUYER, as_json=as_json, text=text)
+
+
+@order.command("settle")
+@_order_argument
+@_text_option
+@json_option
+@with_examples("coopnode order settle 2027-00012")
+@pass_state
+def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bool) -> None:
+    """Close a dispute and withdraw pending returns."""
+    _submit_event(state, name, "settle", BUYER, as_json=as_json, text=text)
+
+
+# Actions of either party
+
+
+@order.command("cancel")
+@_order_argument
+@_lines_option
+@click.option("--why", help="What the other side reads.")
+@json_option
+@with_examples("coopnode order cancel 2027-00012 --line salt --why 'It is sold out.'")
+@pass_state
+def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], why: str | None, as_json: bool) -> None:
+    """Cancel items that have not shipped."""
+    _submit_event(state, name, "cancel", "", as_json=as_json, lines=lines, quantity_key="open", why=why)
+
+
+@order.command("say")
+@_order_argument
+@click.argument("text")
+@json_option
+@with_examples("coopnode order say 2027-00012 'Ready tomorrow at nine.'")
+@pass_state
+def add_comment(state: CliContext, name: str, text: str, *, as_json: bool) -> None:
+    """Send a message to the other party."""
+    _submit_event(state, name, "say", "", as_json=as_json, text=text)
+
+
+@order.command("erase")
+@_order_argument
+@json_option
+@with_examples("coopnode order erase 2027-00012")
+@pass_state
+def erase_customer(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Erase an order's customer details, keeping its items."""
+    response = state.call("order.erase", order=name)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"Name and address of order {response['order']} are gone from this node.")
+
+
+# Helpers
+
+
+def _submit_event(
+    state: CliContext,
+    name: str,
+    event_kind: str,
+    side: str,
+    *,
+    as_json: bool,
+    lines: tuple[str, ...] = (),
+    quantity_key: str = "",
+    explicit_lines: bool = False,
+    shipment_state: str | None = None,
+    amount: str | None = None,
+    **texts: Any,
+) -> None:
+    """Add an event to an order.
+
+    `quantity_key` names the line field that gives the default quantity. With `explicit_lines`, the lines are listed
+    even if the event covers all of them.
+    """
+    fields = {field: value for field, value in {**texts, "state": shipment_state}.items() if value is not None}
+    if lines or explicit_lines or amount is not None:
+        details = state.call("order.show", order=name, side=side)
+        if lines or explicit_lines:
+            fields["lines"] = list(_resolve_lines(details["lines"], lines, quantity_key))
+        if amount is not None:
+            fields["amount_minor"] = parse_amount_option(amount, details["currency"])
+    print_event_result(
+        state.call_and_broadcast("order.do", order=name, side=side, step=event_kind, said=fields),
+        event_kind,
+        as_json=as_json,
+    )
+
+
+def _resolve_lines(
+    order_lines: list[dict[str, Any]], requested: Iterable[str], quantity_key: str
+) -> Iterable[list[int]]:
+    """Yield [line number, quantity] for each requested line. Raises InvalidInputError for an unknown SKU."""
+    by_sku = {line["sku"]: line for line in order_lines}
+    for sku, quantity in map(
+        parse_sku_quantity, requested or [line["sku"] for line in order_lines if line[quantity_key]]
+    ):
+        if sku not in by_sku:
+            raise InvalidInputError(f"'{sku}' is not in this order. It has: {', '.join(by_sku)}.")
+        yield [by_sku[sku]["line"], by_sku[sku][quantity_key] if quantity is None else quantity]
+
+
+def parse_sku_quantity(text: str) -> tuple[str, int | None]:
+    """Parse "flour-1kg=4" into SKU and quantity. The quantity is None if omitted."""
+    sku, _, quantity = text.rpartition("=")
+    return (sku, int(quantity)) if sku and quantity.isascii() and quantity.isdigit() else (text, None)
+
+
+def parse_amount_option(text: str, currency: str) -> int:
+    """Parse an amount into minor units. Raises InvalidInputError."""
+    from coopnode.common.errors import ParseError
+    from coopnode.common.money import parse_amount
+
+    try:
+        return parse_amount(text, currency)
+    except ParseError as error:
+        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+
+
+def print_event_result(response: dict[str, Any], event_kind: str, *, as_json: bool) -> None:
+    """Print the recorded event and the order's new status."""
+    if as_json:
+        output.print_json(response)
+        return
+    from coopnode.sales.orders import labels as order_labels
+
+    descriptions = [
+        entry["said"]
+        for entry in response["history"]
+        if entry["step"] == event_kind and entry["side"] == response["side"]
+    ]
+    if descriptions and event_kind in _EVENTS_WITH_AMOUNTS:
+        output.print_line(f"{descriptions[-1]}.")
+    next_step = order_labels.get_next_action_label(response["waits_for"])
+    status = f"{_format_order_label(response)}: {order_labels.get_status_label(response['status'])}."
+    output.print_line(f"{status} Next: {next_step[:1].lower()}{next_step[1:].rstrip('?')}." if next_step else status)
+
+
+def print_order(details: dict[str, Any]) -> None:
+    """Print an order in full."""
+    from coopnode.sales.orders import labels as order_labels
+
+    output.print_line(
+        f"{_format_order_label(details)}, {details['side']}: {order_labels.get_status_label(details['status'])}"
+    )
+    counterparty = "Buyer" if details["side"] == SELLER else "Seller"
+    output.print_line(f"{counterparty}: {details['member_name']} ({details['member'][:12]})")
+    for field in ("name", "address", "postcode", "city", "country", "phone", "email"):
+        if field in details["person"]:
+            output.print_line(f"   {details['person'][field]}")
+    from coopnode.protocol.orders.models import EXPORT
+
+    if details["untaxed"] == EXPORT:
+        output.print_line("Without tax, as the goods leave the European Union: keep the proof that they have.")
+    elif details["untaxed"]:
+        output.print_line(f"Without tax, to the firm with the VAT id {details['vat_id']}: check that it is its own.")
+    if details["lines"]:
+        columns = (">packs", "sku", "article", ">each", ">together", ">sent", ">here", ">back")
+        output.print_table(columns, map(_format_line, details["lines"]))
+    if details["delivery"]:
+        fee = details["delivery"]["fee_minor"]
+        output.print_line(f"Delivery: {details['delivery']['name']}{'' if fee else ', free of charge'}")
+    if details["sum"]["total"]:
+        paid_text = f", paid {details['paid']['text']}" if details["paid"]["minor"] else ""
+        output.print_line(f"{'Total' if details['delivery'] else 'Goods'} {details['sum']['total']['text']}{paid_text}")
+    if details["reference"]:
+        output.print_line(f"The buyer's number: {details['reference']}")
+    if details["status"] == "quoted":
+        _print_quote(details)
+    if details["on_bill"]:
+        month = details["bill_month"]
+        when = f"{month // 100}-{month % 100:02}" if month else "the month in which the goods arrive"
+        output.print_line(f"It goes on the co-op's bill of {when}: nobody pays it by itself.")
+    if fee := details["coop_fee"]:
+        label = f"The co-op gets from {fee['by_name']}" if fee["by_name"] else "Your fee to the co-op"
+        output.print_line(f"{label}: {fee['text']} ({fee['fee_bp'] / 100:g} %)")
+    output.print_line()
+    for entry in details["history"]:
+        author = "you" if entry["side"] == details["side"] else counterparty.lower()
+        output.print_line(f"{output.format_time(entry['sent_ms'])[:16]}  {author}: {entry['said']}")
+        for text in filter(None, (*entry["text"].splitlines(), entry["ignored"])):
+            output.print_line(f"{'':18}{text}")
+    for pending in details["outgoing"]:
+        output.print_line(pending["said"])
+
+
+def _print_quote(details: dict[str, Any]) -> None:
+    """Print a quote's total for each shipping method."""
+    for shipping_method in details["quote"]["delivery"]:
+        output.print_line(f"   {shipping_method['total']['text']} with delivery '{shipping_method['name']}'")
+    if details["quote"]["held_ms"]:
+        output.print_line(f"Kept for the buyer until {output.format_time(details['quote']['held_ms'])[:16]}.")
+    if details["side"] == BUYER:
+        first = details["quote"]["delivery"][0]["name"]
+        output.print_line(f"To say yes: `coopnode order confirm {details['thread'][:SHORT_ID_LENGTH]} --way '{first}'`")
+
+
+def _format_line(line: dict[str, Any]) -> tuple[object, ...]:
+    progress = (line[name] or "" for name in ("packed", "received", "taken_back"))
+    return line["packs"], line["sku"], line["title"], line["each"]["text"], line["amount"]["text"], *progress
+
+
+def _format_order_label(details: dict[str, Any]) -> str:
+    return f"Order {details['number'] or details['thread'][:SHORT_ID_LENGTH]}"

@@ -1,0 +1,105 @@
+"""The `coopnode tour` commands: pickup routes for consolidated delivery."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+
+THOUSAND = 1_000
+
+
+@click.group("tour")
+@with_examples("coopnode tour set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50", "coopnode tour list")
+def pickup_route() -> None:
+    """Offer consolidated delivery from several sellers."""
+
+
+@pickup_route.command("set")
+@click.argument("name")
+@click.option("--fee", required=True, help="For any tour, such as 2.00.")
+@click.option("--per-stop", default="0", help="For each member on the way.")
+@click.option("--per-km", default="0", help="For each kilometre begun, from your place over the members to the buyer.")
+@click.option("--currency", help="Currency of all three; without it that of the settings.")
+@click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Only so many kilometres around you.")
+@click.option("--most-kg", type=click.FloatRange(0.001, 1_000_000), help="The greatest load.")
+@click.option("--tax", type=click.FloatRange(0, 100), help="Percent of tax in these prices.")
+@json_option
+@with_examples("coopnode tour set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50 --within 8 --most-kg 80 --tax 19")
+@pass_state
+def set_pickup_route(
+    state: CliContext,
+    /,
+    name: str,
+    *,
+    currency: str | None,
+    within_km: float | None,
+    most_kg: float | None,
+    tax: float | None,
+    as_json: bool,
+    **money: str,
+) -> None:
+    """Create or replace the pickup route NAME.
+
+    It is offered to buyers when it costs less than separate deliveries.
+    """
+    from coopnode.common import config
+    from coopnode.common.errors import ParseError
+    from coopnode.common.money import parse_price
+
+    fields: dict[str, Any] = {"currency": (currency or config.load_config(state.data_dir.config).currency).upper()}
+    for field, text in money.items():
+        try:
+            fields[f"{field}_minor"] = parse_price(text, fields["currency"])
+        except ParseError as error:
+            raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+    if within_km is not None:
+        fields["within_m"] = round(within_km * THOUSAND)
+    if most_kg is not None:
+        fields["most_g"] = round(most_kg * THOUSAND)
+    if tax is not None:
+        fields["tax_bp"] = round(tax * 100)
+    response = state.call("tour.set", name=name, said=fields)
+    output.print_published(
+        response, f"Buyers are offered your tours with '{name}' where they save something.", as_json=as_json
+    )
+
+
+@pickup_route.command("list")
+@json_option
+@with_examples("coopnode tour list")
+@pass_state
+def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
+    """List your pickup routes."""
+    response = state.call("tour.list")
+    if as_json:
+        output.print_json(response)
+        return
+    if response["tours"]:
+        output.print_table(
+            ("name", ">a tour", ">a stop", ">a km", "how far", "load"), map(_format_row, response["tours"])
+        )
+    else:
+        output.print_line("You make no tours so far: `coopnode tour set` says on what terms you do.")
+    output.print_publishing_status(response)
+
+
+@pickup_route.command("remove")
+@click.argument("name")
+@json_option
+@with_examples("coopnode tour remove 'cargo bike'")
+@pass_state
+def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Remove a pickup route."""
+    response = state.call("tour.remove", name=name)
+    output.print_published(response, f"'{name}' is gone.", as_json=as_json)
+
+
+def _format_row(route: dict[str, Any]) -> tuple[str, ...]:
+    radius = "" if route["within_m"] is None else f"{route['within_m'] / THOUSAND:g} km around you"
+    load = "" if route["most_g"] is None else f"{route['most_g'] / THOUSAND:g} kg"
+    return route["name"], route["fee"], route["per_stop"], route["per_km"], radius, load

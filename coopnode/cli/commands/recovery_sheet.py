@@ -1,0 +1,36 @@
+"""Printable recovery sheets, written to new files readable only by their owner."""
+
+from __future__ import annotations
+
+import os
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import click
+
+from coopnode.common.errors import InvalidInputError
+
+sheet_option = click.option(
+    "--sheet", type=click.Path(path_type=Path, dir_okay=False), help="Write the new recovery key on a page to print."
+)
+
+
+def check_sheet_path(file: Path | None) -> None:
+    """Raise InvalidInputError if the sheet could not be written. Call before generating the key."""
+    if file is not None and (file.exists() or not file.absolute().parent.is_dir()):
+        raise InvalidInputError(f"{file} exists already, or its folder does not. Name another file.")
+
+
+def write_recovery_sheet(file: Path, details: dict[str, Any]) -> None:
+    """Write a recovery sheet. `details` holds the recovery key and identifies the member."""
+    from coopnode.common.environment import Environment
+    from coopnode.governance.members.recovery_sheet import render_recovery_sheet
+
+    details = {name: details[name] for name in ("name", "member", "recovery", "coop", "coop_id") if name in details}
+    now = datetime.fromtimestamp(Environment().now_ms() // 1_000, UTC)
+    html = render_recovery_sheet(day=f"{now:%Y-%m-%d}", **details)
+    with os.fdopen(
+        os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "w", encoding="utf-8"
+    ) as stream:
+        stream.write(html)

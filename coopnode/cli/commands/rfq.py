@@ -1,0 +1,188 @@
+"""The `coopnode wanted` commands: requests for quotation (RFQs) and responses."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+
+SHORT_ID_LENGTH = 12
+
+
+@click.group("wanted")
+@with_examples("coopnode wanted add '200 kg rye' --text 'organic, from this year'", "coopnode wanted list")
+def rfq() -> None:
+    """Post and respond to requests for quotation."""
+
+
+@rfq.command("add")
+@click.argument("what")
+@click.option("--text", default="", help="More about it.")
+@click.option("--days", default=30, show_default=True, type=click.IntRange(1, 366), help="For how long.")
+@click.option("--purpose", default="", help="What for, if you do not know yet what you need.")
+@click.option("--where", default="", help="Where you need it.")
+@click.option("--budget", default="", help="What it may cost, such as '1200 EUR'.")
+@click.option("--kind", type=click.Choice(["help", "offer"]), help="You ask for help, or offer it to others.")
+@json_option
+@with_examples(
+    "coopnode wanted add '200 kg rye'",
+    "coopnode wanted add 'less energy' --purpose 'Halve the bill of our ovens' --budget '12000 EUR' --where Basel",
+    "coopnode wanted add 'setting up a node' --kind offer",
+)
+@pass_state
+def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: bool, **said: Any) -> None:
+    """Post a public request, written like a shopping list line."""
+    response = state.call("wanted.add", what=what, kind=kind or "", **said)
+    output.print_published(response, f"Wanted: {response['title']}", as_json=as_json)
+
+
+@rfq.command("remove")
+@click.argument("what")
+@json_option
+@with_examples("coopnode wanted remove rye")
+@pass_state
+def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
+    """Withdraw a request."""
+    response = state.call("wanted.remove", what=what)
+    output.print_published(response, f"No longer wanted: {what}", as_json=as_json)
+
+
+@rfq.command("list")
+@json_option
+@with_examples("coopnode wanted list")
+@pass_state
+def list_requests(state: CliContext, *, as_json: bool) -> None:
+    """List all members' requests."""
+    response = state.call("wanted.list")
+    if as_json:
+        output.print_json(response)
+        return
+    for kind, heading in (("", ""), ("help", "Help that is asked for:"), ("offer", "Help that is offered:")):
+        rows = [
+            (
+                entry["title"],
+                entry["amount"],
+                entry["where"],
+                (entry["budget"] or {"text": ""})["text"],
+                *_format_author(entry),
+            )
+            for entry in response["wanted"]
+            if entry["kind"] == kind
+        ]
+        if rows:
+            if heading:
+                output.print_line(heading)
+            output.print_table(("what", ">how much", "where", ">up to", "who", "since"), rows)
+    output.print_line(f"{output.pluralize(len(response['wanted']), 'thing')} wanted.")
+
+
+def _format_author(entry: dict[str, Any]) -> tuple[str, str]:
+    return entry["member_name"], output.format_age(entry["age_s"])
+
+
+@rfq.command("answer")
+@click.argument("member")
+@click.argument("what")
+@click.option("--text", required=True, help="What you write to the other member.")
+@click.option(
+    "--kind",
+    type=click.Choice(["offer", "goal", "help"]),
+    default="offer",
+    show_default=True,
+    help="You have it; you want to look at the goal first; or you can help.",
+)
+@click.option("--sku", "goods", multiple=True, help="An article of yours that would do; may be repeated.")
+@json_option
+@with_examples(
+    "coopnode wanted answer bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
+    "coopnode wanted answer mill rye --text 'From Monday on.' --sku rye-25kg",
+)
+@pass_state
+def respond_to_request(
+    state: CliContext, /, member: str, what: str, goods: tuple[str, ...], *, as_json: bool, **said: Any
+) -> None:
+    """Respond privately to a request from MEMBER."""
+    response = state.call("wanted.answer", member=member, wish=what, goods=list(goods), **said)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"Your answer is on its way to {response['member_name']}: {response['title']}")
+
+
+@rfq.command("answers")
+@json_option
+@with_examples("coopnode wanted answers")
+@pass_state
+def list_responses(state: CliContext, *, as_json: bool) -> None:
+    """List the responses you have received and sent."""
+    response = state.call("wanted.answers")
+    if as_json:
+        output.print_json(response)
+        return
+    for name, heading in (("answers", "To what you look for:"), ("given", "Yours to others:")):
+        for entry in response[name]:
+            if entry is response[name][0]:
+                output.print_line(heading)
+            title = entry["title"] or "no longer wanted"
+            output.print_line(
+                f"  {entry['answer'][:SHORT_ID_LENGTH]}  {entry['member_name']} ({entry['kind']}), {title}"
+            )
+            output.print_line(f"    {entry['text']}")
+            if entry["goods"]:
+                output.print_line(f"    Articles: {', '.join(entry['goods'])}")
+            if entry["room"]:
+                output.print_line(f"    Goes on in: coopnode room show {entry['room'][:SHORT_ID_LENGTH]}")
+    output.print_line(f"{output.pluralize(len(response['answers']), 'answer')} to what you look for.")
+
+
+@rfq.command("meet")
+@click.argument("answers", nargs=-1, required=True)
+@click.option("--title", default="", help="What the room is about; without it what you look for.")
+@json_option
+@with_examples("coopnode wanted meet solar", "coopnode wanted meet 7c1f9a02 heat --title 'Less energy'")
+@pass_state
+def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title: str, *, as_json: bool) -> None:
+    """Open a goal room with the authors of ANSWERS.
+
+    Identify each response by its ID or its author.
+    """
+    _print_rooms([state.call("wanted.meet", answers=list(answers), title=title)], as_json=as_json)
+
+
+@rfq.command("ask")
+@click.argument("title")
+@click.argument("members", nargs=-1, required=True)
+@click.option("--goal", default="", help="What you want to reach.")
+@click.option("--measure", "measures", multiple=True, help="How it is measured: 'Energy [kWh]: 5200 -> 2600'.")
+@click.option("--budget", default="", help="What it may cost, such as '1200 EUR'.")
+@click.option("--apart", is_flag=True, help="A room with each: they do not see each other's offers.")
+@json_option
+@with_examples("coopnode wanted ask 'Less energy' solar heat --goal 'Halve the bill' --apart")
+@pass_state
+def send_private_request(
+    state: CliContext,
+    title: str,
+    members: tuple[str, ...],
+    goal: str,
+    measures: tuple[str, ...],
+    budget: str,
+    *,
+    apart: bool,
+    as_json: bool,
+) -> None:
+    """Send a private request to MEMBERS in a new goal room."""
+    terms = {"goal": goal, "measures": list(measures), "budget": budget} if goal or measures or budget else None
+    response = state.call("wanted.ask", members=list(members), title=title, goal=terms, apart=apart)
+    _print_rooms(response["rooms"], as_json=as_json)
+
+
+def _print_rooms(rooms: list[dict[str, Any]], *, as_json: bool) -> None:
+    if as_json:
+        output.print_json({"rooms": rooms})
+        return
+    for room in rooms:
+        names = ", ".join(participant["name"] for participant in room["people"] if participant["is_in"])
+        output.print_line(f"{room['title']}: {names}. coopnode room show {room['room'][:SHORT_ID_LENGTH]}")

@@ -1,0 +1,408 @@
+"""The `coopnode room` commands for goals, scenarios, tasks, promises and follow-up.
+
+Input is validated by the node. An omitted option leaves its field unchanged; an empty one ('') clears it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, TypeVar
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands import room_output
+from coopnode.cli.commands.room_output import RoomPrinter
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
+
+F = TypeVar("F", bound=Callable[..., Any])
+MAX_TABLE_BYTES = 100_000
+
+
+def drop_unset_options(options: Mapping[str, Any]) -> Json:
+    """Return only the options that the user provided."""
+    return {
+        name: list(value) if isinstance(value, tuple) else value
+        for name, value in options.items()
+        if value is not None and value != ()
+    }
+
+
+def run_room_action(
+    state: CliContext,
+    room: str,
+    action: str,
+    options: Mapping[str, Any],
+    as_json: bool,
+    format_result: Callable[[Json], str],
+) -> None:
+    """Run an action in a room, and print the response as JSON or through `format_result`."""
+    response = state.call_and_broadcast("room.do", room=room, act=action, said=drop_unset_options(options))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(format_result(response))
+
+
+def _format_item(response: Json) -> str:
+    return RoomPrinter(response).format_item(response["key"])
+
+
+def goal_options(function: F) -> F:
+    """Add the options that describe a goal."""
+    for option in (
+        click.option(
+            "--measure",
+            "measures",
+            multiple=True,
+            help="How one sees it: 'Energy [kWh]: 5200 -> 2600 by 2027-12-31 (meter)'. Repeatable.",
+        ),
+        click.option("--budget", help="What it may cost, such as '12000 EUR'."),
+        click.option("--constraints", help="What must not happen, or must stay."),
+        click.option("--problem", help="What is wrong today."),
+    ):
+        function = option(function)
+    return function
+
+
+# Goals and measures
+
+
+@click.command("propose")
+@click.argument("room")
+@click.argument("goal", required=False)
+@goal_options
+@click.option("--why", help="Why it changes.")
+@json_option
+@with_examples(
+    "coopnode room propose energy 'Halve our energy bill' --measure 'Energy [kWh]: 5200 -> 2600 by 2027-12-31'",
+    "coopnode room propose energy --budget '15000 EUR' --why 'The roof must be mended first.'",
+)
+@pass_state
+def propose_goal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Propose a GOAL and its measures for ROOM.
+
+    Omitted values stay unchanged. The proposal takes effect once everyone has signed.
+    """
+    run_room_action(state, room, "propose", said, as_json, _format_signature_status)
+
+
+@click.command("agree")
+@click.argument("room")
+@click.option("--proposal", metavar="KEY", help="Which one; without it the latest that waits for you.")
+@json_option
+@with_examples("coopnode room agree energy")
+@pass_state
+def sign_proposal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Sign the proposed goal and measures of ROOM."""
+    run_room_action(state, room, "agree", said, as_json, _format_signature_status)
+
+
+@click.command("decline")
+@click.argument("room")
+@click.argument("why")
+@click.option("--proposal", metavar="KEY", help="Which one; without it the latest that waits for you.")
+@json_option
+@with_examples("coopnode room decline energy 'Not before the roof is mended.'")
+@pass_state
+def decline_proposal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Decline the proposal in ROOM, with the reason WHY."""
+    run_room_action(state, room, "decline", said, as_json, lambda _: "You have said no. The others read why.")
+
+
+def _format_signature_status(response: Json) -> str:
+    """Describe whose signatures are still missing."""
+    if not response["proposals"]:
+        return "All have signed: goal and measures hold."
+    return f"Signed by you. It holds once these have signed, too: {', '.join(response['proposals'][0]['missing'])}."
+
+
+# Scenarios
+
+
+@click.command("scenario")
+@click.argument("room")
+@click.argument("name", required=False)
+@click.option("--key", help="Change this scenario: its key, or how its name begins.")
+@click.option("--row", "rows", multiple=True, help="'name = 20 | 25 | 30', one number, or a formula. Repeatable.")
+@click.option("--table", type=click.Path(path_type=Path, allow_dash=True), help="A file with all rows; - to type them.")
+@click.option("--text", help="More about it.")
+@json_option
+@with_examples(
+    "coopnode room scenario energy Panels --row 'panels = 20 | 25 | 30' --row 'saved kWh = panels * 90'",
+    "coopnode room scenario energy --key panels --row 'panels = 24'",
+)
+@pass_state
+def save_scenario(state: CliContext, /, room: str, table: Path | None, *, as_json: bool, **said: Any) -> None:
+    """Add or edit the scenario NAME in ROOM.
+
+    Three numbers in a row are the low, likely and high estimates.
+    """
+    said["table"] = None if table is None else _read_table(table)
+    response = state.call_and_broadcast("room.do", room=room, act="scenario", said=drop_unset_options(said))
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(_format_item(response))
+    room_output.print_scenario(next(item for item in response["scenarios"] if item["key"] == response["key"]))
+
+
+def _read_table(file: Path) -> str:
+    with click.open_file(str(file), "rb") as stream:
+        data: bytes = stream.read(MAX_TABLE_BYTES + 1)
+    if len(data) > MAX_TABLE_BYTES:
+        raise InvalidInputError(f"{file} is too long for a table of a scenario.")
+    try:
+        return data.decode("utf-8-sig")
+    except UnicodeDecodeError:
+        raise InvalidInputError(
+            f"{file} is no text: write lines such as 'panels = 20 | 25 | 30', saved as UTF-8."
+        ) from None
+
+
+@click.command("choose")
+@click.argument("room")
+@click.argument("key", metavar="SCENARIO")
+@click.option("--why", help="What has decided it.")
+@json_option
+@with_examples("coopnode room choose energy panels --why 'It pays back soonest.'")
+@pass_state
+def choose_scenario(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Choose a SCENARIO of ROOM by key or name (buyer only)."""
+    run_room_action(state, room, "choose", said, as_json, lambda response: f"Chosen. {_format_item(response)}")
+
+
+# Tasks and promises
+
+
+@click.command("task")
+@click.argument("room")
+@click.argument("title", required=False)
+@click.option("--key", help="Change this task: its key, or how its title begins.")
+@click.option("--text", help="More about it.")
+@click.option("--who", help="Who does it: a name in the room.")
+@click.option("--due", metavar="DAY", help="Until when, such as 2027-02-01.")
+@click.option("--state", type=click.Choice(("open", "doing", "done", "dropped")), help="How it stands.")
+@click.option("--milestone/--no-milestone", default=None, help="Whether it is a day that matters to all.")
+@click.option("--needs", multiple=True, help="What has to be bought for it: '25 solar panels'. Repeatable.")
+@click.option("--after", multiple=True, metavar="KEY", help="A task that comes first. Repeatable.")
+@click.option("--evidence", multiple=True, help="What shows that it is done: a number, a link. Repeatable.")
+@json_option
+@with_examples(
+    "coopnode room task energy 'Mount the panels' --who 'Heat Works' --due 2027-02-01",
+    "coopnode room task energy --key mount --state done --evidence 'Report 1174'",
+)
+@pass_state
+def save_task(state: CliContext, /, room: str, needs: tuple[str, ...], *, as_json: bool, **said: Any) -> None:
+    """Add the task TITLE to ROOM, or edit one with --key."""
+    said["needs"] = "\n".join(needs) if needs else None
+    run_room_action(state, room, "task", said, as_json, _format_item)
+
+
+@click.command("promise")
+@click.argument("room")
+@click.argument("text", required=False)
+@click.option("--key", help="Change this promise: its key, or how its text begins.")
+@click.option("--who", help="Who delivers it: a name in the room. They are asked whether they do.")
+@click.option("--due", metavar="DAY", help="Until when, such as 2027-03-20.")
+@json_option
+@with_examples("coopnode room promise energy 'Ready before Easter' --who 'Heat Works' --due 2027-03-20")
+@pass_state
+def save_promise(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Record the promise TEXT in ROOM."""
+    run_room_action(state, room, "promise", said, as_json, _format_item)
+
+
+@click.command("take")
+@click.argument("room")
+@click.argument("key", metavar="PROMISE")
+@click.option("--no", "is_no", is_flag=True, help="You do not deliver it; then say --why.")
+@click.option("--why", help="The others read it.")
+@json_option
+@with_examples("coopnode room take energy ready", "coopnode room take energy ready --no --why 'Only after Easter.'")
+@pass_state
+def respond_to_promise(state: CliContext, /, room: str, *, is_no: bool, as_json: bool, **said: Any) -> None:
+    """Accept or decline a PROMISE assigned to you in ROOM.
+
+    PROMISE is a key or text prefix.
+    """
+    said["taken"] = "no" if is_no else "yes"
+    verdict = "You do not deliver it" if is_no else "You deliver it"
+    run_room_action(state, room, "take", said, as_json, lambda response: f"{verdict}. {_format_item(response)}")
+
+
+@click.command("offer")
+@click.argument("room")
+@click.argument("text")
+@click.option("--price", help="In words: '320 EUR each, mounted'.")
+@click.option("--until", metavar="DAY", help="Until when it holds, such as 2027-01-31.")
+@click.option("--goods", multiple=True, metavar="SKU", help="An article of yours that belongs to it. Repeatable.")
+@json_option
+@with_examples("coopnode room offer energy '25 panels, mounted' --price '8000 EUR' --until 2027-01-31")
+@pass_state
+def make_offer(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Make the non-binding offer TEXT in ROOM."""
+    run_room_action(state, room, "offer", said, as_json, _format_item)
+
+
+# After the purchase
+
+
+@click.command("reading", context_settings={"ignore_unknown_options": True})  # allows negative values such as -18
+@click.argument("room")
+@click.argument("value")
+@click.option("--measure", metavar="NAME", help="Which measure; needed where there are several.")
+@click.option("--on", metavar="DAY", help="When it was measured; without it today.")
+@click.option("--text", help="More about it.")
+@json_option
+@with_examples("coopnode room reading energy 4100 --on 2027-02-28")
+@pass_state
+def record_reading(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Record the current VALUE of a measure in ROOM."""
+    run_room_action(state, room, "reading", said, as_json, _format_reading)
+
+
+def _format_reading(response: Json) -> str:
+    measure = next(
+        item for item in response["measures"] if any(reading["key"] == response["key"] for reading in item["readings"])
+    )
+    recorded = next(reading for reading in measure["readings"] if reading["key"] == response["key"])
+    progress = room_output.format_progress(measure)
+    return f"{measure['name']}: {recorded['value']} {measure['unit']}".rstrip() + (
+        f". That is {progress} of the way to {measure['to']}." if progress else f". The goal is {measure['to']}."
+    )
+
+
+@click.command("issue")
+@click.argument("room")
+@click.argument("text", required=False)
+@click.option("--key", help="Change this one: its key, or how its text begins.")
+@click.option("--who", help="Who looks after it: a name in the room.")
+@click.option("--due", metavar="DAY", help="Until when, such as 2027-03-20.")
+@click.option("--answer", help="What has helped. With it the issue is solved.")
+@click.option("--state", type=click.Choice(("open", "solved")), help="How it stands.")
+@json_option
+@with_examples(
+    "coopnode room issue energy 'One panel is dark' --who 'Heat Works'",
+    "coopnode room issue energy --key one --answer 'A loose plug.'",
+)
+@pass_state
+def save_issue(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Report the issue TEXT in ROOM, or solve one with --key."""
+    run_room_action(state, room, "issue", said, as_json, _format_item)
+
+
+@click.command("renewal")
+@click.argument("room")
+@click.argument("title", required=False)
+@click.option("--key", help="Change this one: its key, or how its title begins.")
+@click.option("--ends", metavar="DAY", help="Its last day, such as 2028-03-31.")
+@click.option("--days", type=click.IntRange(0, 366), help="So long before it the buyer is asked; without it 30.")
+@click.option("--who", help="With whom it is: a name in the room.")
+@click.option("--text", help="More about it.")
+@json_option
+@with_examples("coopnode room renewal energy 'Care of the panels' --ends 2028-03-31 --who 'Solar Hill'")
+@pass_state
+def save_renewal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Track an expiring contract, license or warranty in ROOM.
+
+    Renewals remain active after the room is closed.
+    """
+    run_room_action(state, room, "renewal", said, as_json, _format_item)
+
+
+@click.command("renew")
+@click.argument("room")
+@click.argument("key", metavar="RENEWAL")
+@click.argument("answer", type=click.Choice(("renew", "next", "end")))
+@click.option("--until", metavar="DAY", help="With renew: its new last day.")
+@click.option("--why", help="The others read it.")
+@json_option
+@with_examples("coopnode room renew energy care renew --until 2029-03-31", "coopnode room renew energy care end")
+@pass_state
+def decide_renewal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Decide on a RENEWAL in ROOM (buyer only).
+
+    Renew it, make it the next goal, or let it end.
+    """
+    run_room_action(state, room, "renew", said, as_json, _format_item)
+
+
+@click.command("hours")
+@click.argument("room")
+@click.argument("hours")
+@click.option("--who", help="Who has helped: a name in the room; without it you.")
+@click.option("--on", metavar="DAY", help="When; without it today.")
+@click.option("--text", help="What for.")
+@json_option
+@with_examples("coopnode room hours energy 1.5 --text 'Read the meter with them'")
+@pass_state
+def log_hours(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Log HOURS of help in ROOM."""
+    run_room_action(state, room, "hours", said, as_json, _format_item)
+
+
+@click.command("drop")
+@click.argument("room")
+@click.argument("key")
+@json_option
+@with_examples("coopnode room drop energy 3fa2")
+@pass_state
+def remove_item(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Remove the item KEY from ROOM. It stays in the history."""
+    run_room_action(state, room, "drop", said, as_json, _format_item)
+
+
+# Closing a room
+
+
+@click.command("close")
+@click.argument("room")
+@click.argument("result", type=click.Choice(("reached", "partly", "not-reached")))
+@click.argument("why")
+@json_option
+@with_examples("coopnode room close energy reached 'The bill is 48 % of what it was.'")
+@pass_state
+def close_room(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Close ROOM with a result and the reason WHY (buyer only).
+
+    The plan cannot be changed afterwards.
+    """
+    run_room_action(
+        state, room, "close", said, as_json, lambda response: f"Closed: {response['title']}. Thank you all."
+    )
+
+
+@click.command("next")
+@click.argument("room")
+@click.argument("title")
+@json_option
+@with_examples("coopnode room next energy 'Heat from the oven for the shop'")
+@pass_state
+def start_next_goal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+    """Start the next goal, TITLE, in a closed ROOM."""
+    run_room_action(state, room, "next", said, as_json, lambda response: f"It goes on: {response['title']}")
+
+
+COMMANDS = (
+    propose_goal,
+    sign_proposal,
+    decline_proposal,
+    save_scenario,
+    choose_scenario,
+    save_task,
+    save_promise,
+    respond_to_promise,
+    make_offer,
+    record_reading,
+    save_issue,
+    save_renewal,
+    decide_renewal,
+    log_hours,
+    remove_item,
+    close_room,
+    start_next_goal,
+)

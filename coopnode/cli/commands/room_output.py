@@ -1,0 +1,387 @@
+"""Terminal rendering of a goal room.
+
+Keys are shortened to the shortest length that is unique within the room; the node accepts prefixes.
+"""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable, Sequence
+
+from coopnode.cli import output
+from coopnode.common.schemas import Json
+
+MIN_KEY_LENGTH = 4
+"""Minimum length of a displayed or typed key."""
+DEFAULT_MAX_MESSAGES = 20
+"""Number of recent messages printed by default."""
+PENDING_MESSAGES = {
+    "sign": "goal and measures, for your yes or no (`coopnode room agree`)",
+    "promise": "a promise, for your word that you deliver it (`coopnode room take`)",
+    "renewal": "something that runs out, for your word on what becomes of it (`coopnode room renew`)",
+}
+# For each list in the room response: the item's label and its title field.
+_ITEM_KINDS = {
+    "scenarios": ("Scenario", "name"),
+    "tasks": ("Task", "title"),
+    "promises": ("Promise", "text"),
+    "issues": ("Issue", "text"),
+    "offers": ("Offer", "text"),
+    "orders": ("Order", "title"),
+    "renewals": ("Renewal", "title"),
+    "hours": ("Hours", "text"),
+}
+_RESULT_LABELS = {"reached": "reached", "partly": "reached in part", "not_reached": "not reached"}
+_RENEWAL_LABELS = {"next": "the next goal", "end": "it ends"}
+_PROMISE_LABELS = {"yes": "taken on", "no": "not taken on", None: "not answered"}
+
+
+def get_unique_prefix_length(keys: Iterable[str]) -> int:
+    """Return the shortest prefix length that distinguishes all keys."""
+    distinct, length = set(keys), MIN_KEY_LENGTH
+    while len({key[:length] for key in distinct}) < len(distinct):
+        length += 1
+    return length
+
+
+def format_day(at_ms: int | None) -> str:
+    """Format a date as YYYY-MM-DD, or return "" for None."""
+    from datetime import UTC, datetime
+
+    if at_ms is None:
+        return ""
+    try:
+        return datetime.fromtimestamp(at_ms / 1_000, UTC).strftime("%Y-%m-%d")
+    except (OverflowError, ValueError, OSError):
+        return "far away"
+
+
+def format_progress(measure: Json) -> str:
+    """Format the progress from baseline to target, such as "62 %"."""
+    if measure["from"] is None or measure["now"] is None:
+        return ""
+    start, goal, current = (float(measure[name]) for name in ("from", "to", "now"))
+    return "" if start == goal else f"{round(100 * (current - start) / (goal - start))} %"
+
+
+class RoomPrinter:
+    """Formats and prints a room response."""
+
+    def __init__(self, room: Json) -> None:
+        self._room = room
+        keys = [item["key"] for name in _ITEM_KINDS for item in room[name]]
+        self._key_length = get_unique_prefix_length([*keys, *(item["proposal"] for item in room["proposals"])])
+
+    def shorten_key(self, key: str) -> str:
+        """Return the unique prefix of a key."""
+        return key[: self._key_length]
+
+    def format_item(self, key: str) -> str:
+        """Describe an item in one line, with its assignee and due date."""
+        for name, (label, field) in _ITEM_KINDS.items():
+            for item in self._room[name]:
+                if item["key"] == key:
+                    details = [
+                        f"{item['minutes'] / 60:.2f} h" if item.get("minutes") else "",
+                        item["who"],
+                        f"until {format_day(item.get('due_ms') or item.get('ends_ms'))}"
+                        if item.get("due_ms") or item.get("ends_ms")
+                        else "",
+                        item["state"] if item.get("state") not in (None, "open") else "",
+                    ]
+                    title = " ".join(str(item[field] or "").split())
+                    return ", ".join([f"{label} {self.shorten_key(key)}: {title}".rstrip(": "), *filter(None, details)])
+        return "It is off the page, and stays in the history."
+
+    def format_participants(self) -> str:
+        """List the current participants."""
+        return (
+            f"In {self._room['title']} now: "
+            f"{_join_names(participant['name'] for participant in self._room['people'] if participant['is_in'])}."
+        )
+
+    def print(self, max_messages: int = DEFAULT_MAX_MESSAGES) -> None:
+        """Print the whole room."""
+        self._print_header()
+        self._print_goal()
+        self._print_proposals()
+        self._print_scenarios()
+        self._print_plan()
+        self._print_follow_up()
+        self._print_messages(max_messages)
+        self._print_participants()
+        self._print_conflicts()
+
+    # Sections
+
+    def _print_header(self) -> None:
+        room = self._room
+        output.print_line(f"{room['title']} (room {room['room'][:8]}), begun on {format_day(room['begun_ms'])}")
+        if room["closing"]:
+            output.print_line(
+                f"Closed on {format_day(room['closing']['at_ms'])}: {self._format_closing(room['closing'])}"
+            )
+        if not room["is_in"]:
+            output.print_line("You are not in this room any more. What you see is how it was then.")
+        else:
+            for kind in room["waits_for"]:
+                output.print_line(f"Waits for you: {PENDING_MESSAGES.get(kind, kind)}.")
+            if room["due_ms"] and not room["closing"]:
+                output.print_line(f"Your next date: {format_day(room['due_ms'])}.")
+        if room["not_reached"]:
+            output.print_line(f"Not reached so far: {', '.join(room['not_reached'])}. Your node goes on trying.")
+
+    def _format_closing(self, closing: Json) -> str:
+        return f"{_RESULT_LABELS.get(closing['result'], closing['result'])}. {closing['why']}"
+
+    def _print_goal(self) -> None:
+        for item in self._room["before"]:
+            output.print_line(f"Before: {item['title']}, {self._format_closing(item)}")
+        terms = self._room["terms"]
+        _print_heading("Goal")
+        if terms is None:
+            output.print_line("Nothing is agreed on yet.")
+            return
+        _print_terms(terms)
+        output.print_line(f"Signed by {', '.join(item['who'] for item in terms['signed'])}.")
+        rows = [
+            (
+                item["name"],
+                item["unit"],
+                item["from"],
+                item["to"],
+                format_day(item["by_ms"]),
+                item["now"],
+                format_progress(item),
+                item["how"],
+            )
+            for item in self._room["measures"]
+        ]
+        if rows:
+            output.print_table(("measure", "unit", ">from", ">to", "by", ">now", ">done", "how"), rows)
+
+    def _print_proposals(self) -> None:
+        for proposal in self._room["proposals"]:
+            _print_heading(
+                f"Proposal {self.shorten_key(proposal['proposal'])} by {proposal['who']}, "
+                f"{format_day(proposal['at_ms'])}"
+            )
+            if proposal["why"]:
+                _print_text("Why", proposal["why"])
+            _print_terms(proposal)
+            rows = [
+                (entry["name"], entry["unit"], entry["from"], entry["to"], format_day(entry["by_ms"]), entry["how"])
+                for entry in proposal["measures"]
+            ]
+            if rows:
+                output.print_table(("measure", "unit", ">from", ">to", "by", "how"), rows)
+            output.print_line(
+                f"Signed by {_join_names(entry['who'] for entry in proposal['signed'])}; missing: "
+                f"{_join_names(proposal['missing'])}."
+            )
+
+    def _print_scenarios(self) -> None:
+        scenarios = self._room["scenarios"]
+        if scenarios:
+            _print_heading("Scenarios")
+        for item in scenarios:
+            reason = f": {item['why']}" if item["why"] else ""
+            output.print_line(
+                f"{self.shorten_key(item['key'])}  {item['name']}{f' (chosen{reason})' if item['chosen'] else ''}"
+            )
+            if item["text"]:
+                _print_text("", item["text"])
+            print_scenario(item)
+        if len(scenarios) > 1:
+            names = dict.fromkeys(row["name"] for item in scenarios for row in item["rows"])
+            likely_values = [
+                {row["name"]: "?" if row["trouble"] else row["likely"] for row in item["rows"]} for item in scenarios
+            ]
+            output.print_line("Side by side, the likely values:")
+            rows = [(name, *(item.get(name) for item in likely_values)) for name in names]
+            output.print_table(("", *(f">{item['name']}" for item in scenarios)), rows)
+
+    def _print_plan(self) -> None:
+        room = self._room
+        tasks = [
+            (
+                self.shorten_key(item["key"]),
+                item["title"],
+                item["who"],
+                format_day(item["due_ms"]),
+                self._format_task_state(item),
+            )
+            for item in room["tasks"]
+        ]
+        _print_section("Plan", ("key", "task", "who", "until", "state"), tasks)
+        for item in room["tasks"]:
+            for label, lines in (("needs", item["needs"]), ("shown by", "\n".join(item["evidence"]))):
+                if lines:
+                    _print_text(f"{self.shorten_key(item['key'])} {label}", lines)
+        promises = [
+            (
+                self.shorten_key(item["key"]),
+                " ".join(item["text"].split()),
+                item["who"],
+                format_day(item["due_ms"]),
+                f"{_PROMISE_LABELS[item['taken']]}{': ' if item['why'] else ''}{item['why']}",
+            )
+            for item in room["promises"]
+        ]
+        _print_section("Promises", ("key", "promise", "delivered by", "until", "answer"), promises)
+        offers = [
+            (
+                self.shorten_key(item["key"]),
+                item["author"],
+                " ".join(item["text"].split()),
+                item["price"],
+                format_day(item["until_ms"]),
+            )
+            for item in room["offers"]
+        ]
+        _print_section("Offers", ("key", "from", "offer", "price", "until"), offers)
+        orders = [
+            (
+                self.shorten_key(item["key"]),
+                item["title"],
+                item["owner"],
+                item["number"],
+                item["status"],
+                item["total"] and item["total"]["text"],
+            )
+            for item in room["orders"]
+        ]
+        _print_section("Orders", ("key", "order", "from", "number", "state", ">total"), orders)
+
+    @staticmethod
+    def _format_task_state(task: Json) -> str:
+        blockers = f"waits for {_join_names(item['title'] for item in task['after'])}" if task["waits"] else ""
+        marks = ("late" if task["is_late"] else "", blockers, "milestone" if task["milestone"] else "")
+        return ", ".join([task["state"], *filter(None, marks)])
+
+    def _print_follow_up(self) -> None:
+        room = self._room
+        issues = [
+            (
+                self.shorten_key(item["key"]),
+                " ".join(item["text"].split()),
+                item["who"],
+                format_day(item["due_ms"]),
+                item["state"] or "open",
+                " ".join((item["answer"] or "").split()),
+            )
+            for item in room["issues"]
+        ]
+        _print_section("Issues", ("key", "what is wrong", "who", "until", "state", "answer"), issues)
+        renewals = [
+            (
+                self.shorten_key(item["key"]),
+                item["title"],
+                item["who"],
+                format_day(item["ends_ms"]),
+                _RENEWAL_LABELS.get(item["answer"], ""),
+            )
+            for item in room["renewals"]
+        ]
+        _print_section("What runs out", ("key", "what", "who", "until", "then"), renewals)
+        hours = [
+            (
+                self.shorten_key(item["key"]),
+                format_day(item["on_ms"]),
+                item["who"],
+                f"{item['minutes'] / 60:.2f}",
+                item["text"],
+            )
+            for item in room["hours"]
+        ]
+        _print_section("Hours of help", ("key", "day", "who", ">hours", "what for"), hours)
+
+    def _print_messages(self, limit: int) -> None:
+        messages = self._room["talk"]
+        if messages and limit:
+            _print_heading("Talk" if len(messages) <= limit else f"Talk, the last {limit} of {len(messages)}")
+            for message in messages[-limit:]:
+                about = f" (about {self.shorten_key(message['about'])})" if message["about"] else ""
+                _print_text(f"{output.format_time(message['at_ms'])[:16]} {message['who']}{about}", message["text"])
+
+    def _print_participants(self) -> None:
+        rows = [
+            (
+                f"{participant['name']}{' (you)' if participant['is_me'] else ''}",
+                participant["role"],
+                f"guest of {participant['member_name']}" if participant["is_guest"] else participant["member"][:12],
+                "" if participant["is_in"] else f"is gone{': ' if participant['why'] else ''}{participant['why']}",
+            )
+            for participant in self._room["people"]
+        ]
+        _print_section("People", ("name", "role", "id", ""), rows)
+
+    def _print_conflicts(self) -> None:
+        """Print conflicting edits and rejected entries."""
+        if any(item["beside"] for name in _ITEM_KINDS for item in self._room[name]):
+            _print_heading("Written at the same time")
+        for name, (_, field) in _ITEM_KINDS.items():
+            for item in self._room[name]:
+                for edit in item["beside"]:
+                    location = f"{self.shorten_key(item['key'])} ({' '.join(str(item[field] or '').split())[:40]})"
+                    value = format_day(edit["value"]) if edit["field"].endswith("_ms") else edit["value"]
+                    description = f"{edit['who']} wrote '{value}' for '{_get_field_label(edit['field'])}'"
+                    output.print_line(f"{location}: {description}. If that is right, write it again.")
+        if self._room["refused"]:
+            _print_heading("Did not count")
+        for item in self._room["refused"]:
+            output.print_line(f"What {item['who']} wrote on {format_day(item['at_ms'])}: {item['why']}.")
+
+
+# Helpers
+
+
+def print_scenario(scenario: Json) -> None:
+    """Print a scenario's computed table."""
+    rows = [
+        (
+            row["name"],
+            row["low"],
+            row["likely"],
+            row["high"],
+            row["trouble"] or (row["said"] if row["is_formula"] else ""),
+        )
+        for row in scenario["rows"]
+    ]
+    if rows:
+        output.print_table(("", ">low", ">likely", ">high", "how"), rows)
+
+
+def _print_heading(text: str) -> None:
+    output.print_line()
+    output.print_line(f"== {text}")
+
+
+def _print_section(name: str, columns: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
+    if rows:
+        _print_heading(name)
+        output.print_table(columns, rows)
+
+
+def _print_text(name: str, text: str) -> None:
+    """Print multi-line user text, indented so that it cannot pass for program output."""
+    prefix = f"{name}: " if name else "      "
+    output.print_line(prefix + textwrap.indent(text, "      ").lstrip(), multiline=True)
+
+
+def _join_names(names: Iterable[str]) -> str:
+    return ", ".join(names) or "nobody"
+
+
+def _get_field_label(field: str) -> str:
+    return {"due_ms": "until", "until_ms": "until", "on_ms": "day"}.get(field, field.removeprefix("= "))
+
+
+def _print_terms(terms: Json) -> None:
+    """Print a goal with its problem, constraints and budget."""
+    _print_text("Goal", terms["goal"])
+    for name in ("problem", "constraints"):
+        if terms[name]:
+            _print_text(name.capitalize(), terms[name])
+    if terms["budget"]:
+        output.print_line(f"Budget: {terms['budget']['text']}")

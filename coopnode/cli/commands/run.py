@@ -1,0 +1,159 @@
+"""The `coopnode run`, `stop` and `restart` commands."""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import sys
+import threading
+import time
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
+from coopnode.cli.rpc_client import SocketRpcClient, connect
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import NodeError
+
+if TYPE_CHECKING:
+    from coopnode.node.runtime import NodeRuntime
+
+STOP_TIMEOUT_S = 60.0
+
+
+@click.command()
+@click.option("--host", help="Address on which to listen, instead of that of the settings.")
+@click.option(
+    "--port", type=click.IntRange(0, 65535), help="Port, instead of that of the settings; 0 takes a free one."
+)
+@click.option("--with-stdin", is_flag=True, help="Stop when standard input ends: for programs that start a node.")
+@click.option("--verbose", is_flag=True, help="Log everything, whatever 'log_level' says.")
+@with_examples("coopnode run --port 8420")
+@pass_state
+def run(state: CliContext, host: str | None, port: int | None, *, with_stdin: bool, verbose: bool) -> None:
+    """Run the node until Ctrl-C or `coopnode stop`."""
+    import asyncio
+
+    from coopnode.cli.rpc_local import LocalRpcClient
+    from coopnode.common import config as config_module
+    from coopnode.common import logging
+    from coopnode.web.app import serve
+
+    config = config_module.load_config(state.data_dir.config)
+    logging.configure_logging(config.log_format, "debug" if verbose else config.log_level)
+    client = connect(state.data_dir, lambda: get_key_passphrase(state.data_dir))
+    if not isinstance(client, LocalRpcClient):
+        raise NodeError(f"The node in {state.data_dir.path} is running already. `coopnode status` shows how it stands.")
+    context = client.context
+    context.config = replace(
+        context.config, host=host or context.config.host, port=context.config.port if port is None else port
+    )
+    if with_stdin:
+        threading.Thread(target=_stop_on_stdin_eof, name="stdin", daemon=True).start()
+    try:
+        handover = asyncio.run(serve(context, on_ready=_report_ready))
+    finally:
+        client.close()
+    if handover is not None:
+        output.print_note("The node starts again.")
+        handover.exec_restart()
+    output.print_note("The node has stopped.")
+
+
+def _report_ready(node: NodeRuntime) -> None:
+    output.print_line(f"The node of '{node.context.config.name}' is running: {node.url}")
+    notify_socket = os.environ.get("NOTIFY_SOCKET", "")
+    if not notify_socket:
+        output.print_note("Stop it with Ctrl-C.")
+    with suppress(OSError):  # stdout may be a log file on a full disk
+        sys.stdout.flush()
+    if notify_socket:  # readiness notification, see sd_notify(3)
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
+            sock.sendto(b"READY=1", "\0" + notify_socket[1:] if notify_socket.startswith("@") else notify_socket)
+
+
+def _stop_on_stdin_eof() -> None:
+    while os.read(0, 4096):
+        pass
+    os.kill(os.getpid(), signal.SIGTERM)
+
+
+@click.command()
+@json_option
+@with_examples("coopnode stop")
+@pass_state
+def stop(state: CliContext, *, as_json: bool) -> None:
+    """Stop the running node and wait for it to exit."""
+    state.data_dir.check_exists()
+    client = SocketRpcClient.find(state.data_dir)
+    if client is None:
+        raise NodeError(f"No node is running in {state.data_dir.path}.")
+    client.call("stop")
+    wait_until_unlocked(state.data_dir)
+    if as_json:
+        output.print_json({"stopped": True})
+    else:
+        output.print_line("The node has stopped.")
+
+
+@click.command()
+@json_option
+@with_examples("coopnode restart")
+@pass_state
+def restart(state: CliContext, *, as_json: bool) -> None:
+    """Restart the node with the current version and settings.
+
+    The port stays open during the restart, so requests are delayed but not refused.
+    """
+    from coopnode.common import config
+
+    state.data_dir.check_exists()
+    client = SocketRpcClient.find(state.data_dir)
+    if client is None:
+        raise NodeError(f"No node is running in {state.data_dir.path}. Start it: `coopnode run`.")
+    config.load_config(state.data_dir.config)  # report invalid settings while the node is still running
+    previous_mtime_ns = state.data_dir.runtime_file.stat().st_mtime_ns
+    client.call("restart")
+    url = _wait_for_restart(state.data_dir, client.runtime_info.pid, previous_mtime_ns)
+    if as_json:
+        output.print_json({"restarted": True, "url": url})
+    else:
+        output.print_line(f"The node runs again: {url}")
+
+
+def _wait_for_restart(data_dir: DataDirectory, pid: int, previous_mtime_ns: int) -> str:
+    """Wait for the restarted node and return its URL. Raises NodeError if it exits instead."""
+    deadline = time.monotonic() + STOP_TIMEOUT_S
+    while time.monotonic() < deadline:
+        try:
+            os.kill(pid, 0)
+            if (
+                data_dir.runtime_file.stat().st_mtime_ns != previous_mtime_ns
+                and (client := SocketRpcClient.find(data_dir)) is not None
+            ):
+                return client.runtime_info.url
+        except ProcessLookupError:
+            raise NodeError("The node has stopped and did not start again. Its log says why.") from None
+        except FileNotFoundError:
+            pass  # still restarting
+        time.sleep(0.05)
+    raise NodeError("The node takes long to start again. `coopnode status` shows whether it runs.")
+
+
+def wait_until_unlocked(data_dir: DataDirectory) -> None:
+    """Wait until no process holds the data directory. Raises NodeError on timeout."""
+    deadline = time.monotonic() + STOP_TIMEOUT_S
+    while True:
+        try:
+            data_dir.lock().release()
+        except NodeError:
+            if time.monotonic() > deadline:
+                raise
+        else:
+            return
+        time.sleep(0.05)

@@ -1,0 +1,286 @@
+"""The `coopnode service` commands: run the node as a systemd service.
+
+Never modifies keys, data or a unit file written by someone else.
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import click
+from click.core import ParameterSource
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.cli.rpc_client import SocketRpcClient
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.systemd import UNIT_HEADER, ServiceDefinition
+
+DEFAULT_ACCOUNT = "coopnode"
+SYSTEMD_RUNTIME_DIR = Path("/run/systemd/system")
+"""Exists if the machine was booted with systemd; see sd_booted(3)."""
+SYSTEM_UNIT_DIR = Path("/etc/systemd/system")
+SYSTEM_DATA_DIR = Path("/var/lib")
+_NAME_PATTERN = re.compile(r"[A-Za-z0-9_-]{1,60}")
+
+
+@dataclass(frozen=True, slots=True)
+class SystemdUnit:
+    """A systemd unit: a system unit when run as root, otherwise a user unit."""
+
+    name: str
+    is_system: bool
+
+    @property
+    def path(self) -> Path:
+        """The path of the unit file."""
+        user_dir = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "systemd" / "user"
+        return (SYSTEM_UNIT_DIR if self.is_system else user_dir) / f"{self.name}.service"
+
+    def build_command(self, *args: str) -> list[str]:
+        """Return the arguments of a systemctl command."""
+        return ["systemctl", *([] if self.is_system else ["--user"]), *args]
+
+    def get_state(self) -> str:
+        """Return the unit's state, such as active, inactive or failed; `unknown` without systemd."""
+        if not SYSTEMD_RUNTIME_DIR.is_dir():
+            return "unknown"
+        result = subprocess.run(self.build_command("is-active", self.name), capture_output=True, text=True, check=False)  # noqa: S603
+        return result.stdout.strip() or "unknown"
+
+    def is_installed(self) -> bool:
+        """Return whether our unit file exists. Raises NodeError if someone else wrote it."""
+        try:
+            text = self.path.read_text("utf-8")
+        except FileNotFoundError:
+            return False
+        if not text.startswith(UNIT_HEADER):
+            raise NodeError(f"{self.path} was not written by `coopnode service`. Choose another name with --name.")
+        return True
+
+
+def _parse_unit_name(_context: click.Context, _option: click.Parameter, name: str) -> SystemdUnit:
+    if not _NAME_PATTERN.fullmatch(name):
+        raise InvalidInputError("A service is named by 1 to 60 letters, digits, '-' and '_'.")
+    return SystemdUnit(name, os.geteuid() == 0)
+
+
+name_option = click.option(
+    "--name", "place", default="coopnode", callback=_parse_unit_name, help="Name of the service; `coopnode` without it."
+)
+
+
+@click.group()
+@with_examples("coopnode service install", "coopnode service show")
+def service() -> None:
+    """Run this node as a systemd service.
+
+    When installed as root, it runs under a dedicated account that can only write to the data directory. Otherwise it
+    runs as you.
+    """
+
+
+@service.command()
+@name_option
+@click.option("--as", "account", help="As root: under which account it runs; `coopnode` without it, made if missing.")
+@click.option(
+    "--passphrase-file",
+    type=click.Path(path_type=Path, dir_okay=False, exists=True, resolve_path=True),
+    help="File that has the passphrase of sealed keys in its only line.",
+)
+@click.option("--print", "only_print", is_flag=True, help="Print the unit, and change nothing.")
+@with_examples(
+    "coopnode service install --print", "coopnode service install --passphrase-file /etc/coopnode/passphrase"
+)
+@pass_state
+def install(
+    state: CliContext, place: SystemdUnit, account: str | None, passphrase_file: Path | None, *, only_print: bool
+) -> None:
+    """Install the service and start it now and at boot."""
+    if account is not None and not place.is_system:
+        raise InvalidInputError("Only root can choose an account. Leave --as out: the node then runs as you.")
+    account = (account or DEFAULT_ACCOUNT) if place.is_system else None
+    data_dir = _resolve_data_dir(state, place, account)
+    definition = ServiceDefinition(
+        _get_program(), data_dir.path.absolute(), account, _get_port(data_dir), passphrase_file
+    )
+    if only_print:
+        click.echo(definition.render_unit(), nl=False)
+        return
+    _check_installable(place, data_dir, definition)
+    if account is not None:
+        _prepare_account(account, data_dir)
+    place.path.parent.mkdir(parents=True, exist_ok=True)
+    place.path.write_text(definition.render_unit(), "utf-8")
+    output.print_line(f"Wrote {place.path}.")
+    _run_command(place.build_command("daemon-reload"))
+    _run_command(place.build_command("enable", place.name))
+    if not place.is_system:
+        _enable_linger()
+    if not data_dir.exists():
+        output.print_line(f"There is no node in {data_dir.path} yet. Next:")
+        output.print_line(f"  {format_command_as_account(account, data_dir, 'init', '--name', 'Your shop')}")
+        output.print_line(f"  {shlex.join(place.build_command('start', place.name))}")
+        return
+    _run_command(place.build_command("restart", place.name))
+    output.print_line("The node is running, and starts with the machine.")
+    output.print_line(f"Its log: {_format_log_command(place)}")
+    if account is not None:
+        output.print_line(f"Its commands: {format_command_as_account(account, data_dir, 'status')}")
+
+
+@service.command()
+@name_option
+@with_examples("coopnode service remove")
+def remove(place: SystemdUnit) -> None:
+    """Stop and remove the service, keeping data and account."""
+    if not place.is_installed():
+        raise NodeError(f"There is no service '{place.name}' ({place.path}).")
+    if SYSTEMD_RUNTIME_DIR.is_dir():
+        _run_command(place.build_command("disable", "--now", place.name))
+    place.path.unlink()
+    if SYSTEMD_RUNTIME_DIR.is_dir():
+        _run_command(place.build_command("daemon-reload"))
+    output.print_line(f"Removed {place.path}. The data folder is as it was.")
+
+
+@service.command("show")
+@name_option
+@json_option
+@with_examples("coopnode service show")
+def show_service(place: SystemdUnit, *, as_json: bool) -> None:
+    """Show the service's state and unit file."""
+    installed = place.is_installed()
+    state = place.get_state() if installed else "missing"
+    if as_json:
+        output.print_json({"name": place.name, "unit": str(place.path), "state": state})
+        return
+    if not installed:
+        output.print_line(f"There is no service '{place.name}'. `coopnode service install` makes it.")
+        return
+    output.print_line(f"{place.path}: {state}")
+    output.print_line(f"Its log: {_format_log_command(place)}")
+    output.print_line("")
+    output.print_line(place.path.read_text("utf-8").rstrip())
+
+
+# Helpers
+
+
+def format_command_as_account(account: str | None, data_dir: DataDirectory, *args: str) -> str:
+    """Format a shell command that runs `coopnode` on this node as the service account."""
+    command = shlex.join([*_get_program(), "--home", str(data_dir.path), *args])
+    return command if account is None else f"sudo -u {account} {command}"
+
+
+def _resolve_data_dir(state: CliContext, unit: SystemdUnit, account: str | None) -> DataDirectory:
+    """Return the data directory given by `--home`, or the account's default."""
+    is_explicit = click.get_current_context().find_root().get_parameter_source("home") is not ParameterSource.DEFAULT
+    if is_explicit or account is None:
+        return state.data_dir
+    if account == DEFAULT_ACCOUNT:
+        return DataDirectory(SYSTEM_DATA_DIR / unit.name)
+    return DataDirectory(Path(_get_passwd_entry(account).pw_dir) / ".local" / "share" / "coopnode")
+
+
+def _get_program() -> tuple[str, ...]:
+    """Return the command that starts `coopnode`, independent of PATH."""
+    script = Path(sys.executable).with_name("coopnode")
+    return (str(script),) if script.exists() else (sys.executable, "-m", "coopnode")
+
+
+def _get_port(data_dir: DataDirectory) -> int:
+    from coopnode.common import config
+
+    return config.load_config(data_dir.config).port
+
+
+def _check_installable(unit: SystemdUnit, data_dir: DataDirectory, definition: ServiceDefinition) -> None:
+    """Raise NodeError if the service would not be able to run."""
+    from coopnode.core import keystore
+
+    if not SYSTEMD_RUNTIME_DIR.is_dir() or shutil.which("systemctl") is None:
+        line = f"@reboot {shlex.join([*definition.program, '--home', str(definition.home), 'run'])}"
+        raise NodeError(
+            "This machine is not run by systemd, so nothing was changed. Let what starts its programs start the node, "
+            f"for example with this line in `crontab -e`: {line}"
+        )
+    unit.is_installed()
+    if data_dir.exists() and definition.passphrase_file is None and keystore.is_encrypted(data_dir.keys):
+        raise NodeError("The keys are sealed, and nobody will be there to type: name a file with --passphrase-file.")
+    if SocketRpcClient.find(data_dir) is not None and unit.get_state() != "active":
+        raise NodeError("The node is running already, but not as this service. First: `coopnode stop`.")
+    private_dir = _find_private_parent(Path(definition.program[0])) if definition.account == DEFAULT_ACCOUNT else None
+    if private_dir is not None:
+        raise NodeError(
+            f"Only its owner may enter {private_dir}, where coopnode is installed, so the account "
+            f"'{DEFAULT_ACCOUNT}' cannot run "
+            "it. Install it for everybody, for example in /opt/coopnode (docs/operating.md), or choose --as."
+        )
+
+
+def _find_private_parent(program: Path) -> Path | None:
+    """Return a parent directory of the program that other users cannot traverse, if any."""
+    parents = {*program.absolute().parents, *program.resolve().parents, *Path(sys.executable).resolve().parents}
+    return next((parent for parent in sorted(parents) if not parent.stat().st_mode & 0o001), None)
+
+
+def _get_passwd_entry(account: str) -> pwd.struct_passwd:
+    try:
+        return pwd.getpwnam(account)
+    except KeyError as error:
+        raise NodeError(f"This machine has no account '{account}'.") from error
+
+
+def _prepare_account(account: str, data_dir: DataDirectory) -> None:
+    """Create the default account and the data directory if missing, and check ownership."""
+    try:
+        entry = _get_passwd_entry(account)
+    except NodeError:
+        if account != DEFAULT_ACCOUNT:
+            raise
+        options = ["--system", "--user-group", "--no-create-home", "--home-dir", str(data_dir.path)]
+        _run_command(["useradd", *options, "--shell", "/usr/sbin/nologin", account])
+        output.print_line(f"Made the account '{account}'. Nobody can log in with it.")
+        entry = _get_passwd_entry(account)
+    if not data_dir.path.exists():
+        data_dir.create()
+        os.chown(data_dir.path, entry.pw_uid, entry.pw_gid)
+    owner = data_dir.path.stat().st_uid
+    if owner != entry.pw_uid:
+        raise NodeError(
+            f"{data_dir.path} does not belong to '{account}'. Give it to that account with "
+            f"`chown -R {account}: {shlex.quote(str(data_dir.path))}`, or name its owner with --as."
+        )
+
+
+def _enable_linger() -> None:
+    """Let this user's services run without a login session."""
+    try:
+        _run_command(["loginctl", "enable-linger"])
+    except NodeError:
+        output.print_note("It runs only while you are logged in. To change that: sudo loginctl enable-linger $USER")
+
+
+def _format_log_command(unit: SystemdUnit) -> str:
+    return f"journalctl {'' if unit.is_system else '--user '}-u {unit.name}"
+
+
+def _run_command(args: list[str]) -> None:
+    """Run a system command. Raises NodeError with its error output on failure."""
+    try:
+        result = subprocess.run(args, capture_output=True, text=True, check=False)  # noqa: S603 - (arguments are not user input)
+    except OSError as error:
+        raise NodeError(f"`{shlex.join(args)}` cannot be run: {error.strerror}.") from error
+    if result.returncode:
+        output = " ".join(result.stderr.split()) or f"exit code {result.returncode}"
+        raise NodeError(f"`{shlex.join(args)}` failed: {output}")

@@ -1,0 +1,113 @@
+"""The `coopnode delivery` commands: shipping methods and rates."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+
+METERS_PER_KM = 1_000
+
+
+@click.group("delivery")
+@with_examples("coopnode delivery set parcel --fee 5.90 --free-from 60", "coopnode delivery list")
+def shipping() -> None:
+    """Manage shipping methods and rates."""
+
+
+@shipping.command("set")
+@click.argument("name")
+@click.option("--fee", required=True, help="What sending one order costs the buyer, such as 5.90; 0 for nothing.")
+@click.option("--free-from", help="An order of so much is sent free of charge.")
+@click.option("--minimum", help="Smaller orders are not sent.")
+@click.option("--currency", help="Currency of all three; without it that of the settings.")
+@click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Only so many kilometres around you.")
+@click.option("--country", "countries", multiple=True, help="Two letters (ISO 3166-1); may be repeated.")
+@click.option("--days", help="From order to arrival: 2, or 1-3.")
+@json_option
+@with_examples(
+    "coopnode delivery set 'cargo bike' --fee 3 --minimum 15 --within 8 --days 0-1",
+    "coopnode delivery set parcel --fee 5.90 --free-from 60 --country DE --country AT",
+)
+@pass_state
+def set_shipping_method(
+    state: CliContext,
+    /,
+    name: str,
+    *,
+    currency: str | None,
+    within_km: float | None,
+    countries: tuple[str, ...],
+    days: str | None,
+    as_json: bool,
+    **money: str | None,
+) -> None:
+    """Create or replace the shipping method NAME."""
+    from coopnode.common import config
+    from coopnode.common.errors import ParseError
+    from coopnode.common.money import parse_price
+
+    fields: dict[str, Any] = {"currency": (currency or config.load_config(state.data_dir.config).currency).upper()}
+    for field, text in money.items():
+        if text is not None:
+            try:
+                fields[f"{field}_minor"] = parse_price(text, fields["currency"])
+            except ParseError as error:
+                raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+    if within_km is not None:
+        fields["within_m"] = round(within_km * METERS_PER_KM)
+    if countries:
+        fields["countries"] = [country.upper() for country in countries]
+    if days is not None:
+        fields["days"] = _parse_days(days)
+    response = state.call("delivery.set", way=name, said=fields)
+    output.print_published(response, f"Buyers see the terms of '{name}'.", as_json=as_json)
+
+
+@shipping.command("list")
+@json_option
+@with_examples("coopnode delivery list")
+@pass_state
+def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
+    """List your shipping methods."""
+    response = state.call("delivery.list")
+    if as_json:
+        output.print_json(response)
+        return
+    if response["ways"]:
+        output.print_table(
+            ("way", ">fee", ">free from", ">smallest order", "where to", "days"), map(_format_row, response["ways"])
+        )
+    else:
+        output.print_line("You send nothing so far: `coopnode delivery set` says on what terms you do.")
+    output.print_publishing_status(response)
+
+
+@shipping.command("remove")
+@click.argument("name")
+@json_option
+@with_examples("coopnode delivery remove parcel")
+@pass_state
+def remove_shipping_method(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Remove a shipping method."""
+    response = state.call("delivery.remove", way=name)
+    output.print_published(response, f"'{name}' is gone.", as_json=as_json)
+
+
+def _format_row(method: dict[str, Any]) -> tuple[str, ...]:
+    area = ", ".join(method["countries"])
+    if method["within_m"] is not None:
+        area = f"{method['within_m'] / METERS_PER_KM:g} km around {area}".rstrip()
+    days = "" if method["days"] is None else "-".join(map(str, dict.fromkeys(method["days"])))
+    return method["name"], method["fee"], method["free_from"] or "", method["minimum"] or "", area, days
+
+
+def _parse_days(text: str) -> list[int]:
+    min_days, _, max_days = text.partition("-")
+    if not (min_days.isdigit() and (max_days or min_days).isdigit()):
+        raise InvalidInputError(f"'{text}' is no number of days: write 2, or 1-3.")
+    return [int(min_days), int(max_days or min_days)]

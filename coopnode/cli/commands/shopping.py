@@ -1,0 +1,253 @@
+"""The `coopnode list` commands: shopping lists, matching and route planning."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.errors import InvalidInputError
+
+MODES = ("best", "cheapest", "shortest", "fewest_stops", "delivered")
+
+
+@click.group("list")
+@with_examples("coopnode list match shopping.txt", "coopnode list plan shopping.txt --from 47.05,8.30")
+def shopping_list() -> None:
+    """Match a shopping list to sellers and plan a route."""
+
+
+@shopping_list.command("add")
+@click.argument("name")
+@click.argument("file")
+@json_option
+@with_examples("coopnode list add saturday shopping.txt", "coopnode list add saturday -")
+@pass_state
+def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None:
+    """Save the list in FILE (- for stdin) under NAME."""
+    response = state.call("list.keep", name=name, text=_read_list_file(file))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"'{response['name']}' has {output.pluralize(response['lines'], 'thing')}.")
+
+
+@shopping_list.command("remove")
+@click.argument("name")
+@json_option
+@with_examples("coopnode list remove saturday")
+@pass_state
+def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
+    """Remove a saved list."""
+    response = state.call("list.remove", name=name)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"'{name}' is gone.")
+
+
+@shopping_list.command("show")
+@click.argument("name", required=False)
+@json_option
+@with_examples("coopnode list show", "coopnode list show saturday")
+@pass_state
+def show_lists(state: CliContext, name: str | None, *, as_json: bool) -> None:
+    """Show your saved lists, or the contents of one."""
+    response = state.call("list.show", name=name)
+    if as_json:
+        output.print_json(response)
+    elif name is not None:
+        output.print_line(response["text"], multiline=True)
+    elif response["lists"]:
+        output.print_table(
+            ("list", "changed"), [(item["name"], output.format_time(item["changed_ms"])) for item in response["lists"]]
+        )
+    else:
+        output.print_line("You keep no list. `coopnode list add NAME FILE` keeps one.")
+
+
+@shopping_list.command("choose")
+@click.argument("line")
+@click.option("--only", multiple=True, type=int, help="Number of a product: always this. Several: any of them.")
+@click.option("--never", multiple=True, type=int, help="Number of a product that you do not want; may be repeated.")
+@json_option
+@with_examples("coopnode list choose flour --only 8040000000056", "coopnode list choose flour")
+@pass_state
+def set_preference(
+    state: CliContext, line: str, only: tuple[int, ...], never: tuple[int, ...], *, as_json: bool
+) -> None:
+    """Save your product preference for LINE on all lists.
+
+    Without options, the preference is cleared.
+    """
+    response = state.call("list.choose", line=line, only=list(only), never=list(never))
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(
+            f"Remembered for '{response['words']}'." if only or never else f"For '{response['words']}' whatever fits."
+        )
+
+
+@shopping_list.command("match")
+@click.argument("file")
+@click.option("--near", default="", help="Where you are: 52.5163,13.3777.")
+@json_option
+@with_examples("coopnode list match shopping.txt", "coopnode list match saturday --near 47.05,8.30")
+@pass_state
+def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> None:
+    """Find sellers for the items in FILE.
+
+    FILE is a text or CSV file, - for stdin, or the name of a saved list.
+    """
+    response = state.call("list.match", **_load_list_arguments(state, file), near=near)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_table(
+        ("you need", "there is", "buy", ">cost", "seller", "product"), map(_format_match_row, response["lines"])
+    )
+    output.print_line(f"{response['found']} of {output.pluralize(len(response['lines']), 'thing')} found.")
+    if response["note"]:
+        output.print_note(response["note"])
+
+
+@shopping_list.command("plan")
+@click.argument("file")
+@click.option(
+    "--from",
+    "near",
+    default="",
+    help="Where it begins: 52.5163,13.3777, or a town of members; without it at the first shop.",
+)
+@click.option("--to", "end", default="", help="Where it ends; without it where it begins.")
+@click.option("--leave", default="", help="When: 2027-03-14T09:30; without it when the shops are open.")
+@click.option("--by", type=click.Choice(["car", "bike", "foot"]), default="car", show_default=True, help="How you go.")
+@click.option("--mode", type=click.Choice(MODES), default="best", show_default=True, help="What you want most.")
+@click.option("--stops", type=click.IntRange(1, 50), help="At most so many stops.")
+@click.option("--km", type=click.IntRange(1, 10_000), help="At most so many kilometres.")
+@click.option("--minutes", type=click.IntRange(1, 1_440), help="At most so long.")
+@click.option("--budget", help="At most so much money for goods and delivery.")
+@click.option("--criterion", "criteria", multiple=True, help="Only sellers that meet this voted criterion.")
+@click.option(
+    *("--prove", "prove_s"),
+    type=click.IntRange(1, 3_600),
+    metavar="SECONDS",
+    help="Think for so long, and say whether a better plan is possible.",
+)
+@json_option
+@with_examples(
+    "coopnode list plan shopping.txt --from 47.05,8.30",
+    "coopnode list plan saturday --from 47.05,8.30 --mode cheapest --stops 3",
+    "coopnode list plan saturday --from 47.05,8.30 --prove 60",
+)
+@pass_state
+def plan_route(
+    state: CliContext, /, file: str, *, km: int | None, budget: str | None, as_json: bool, **said: Any
+) -> None:
+    """Plan a route for the items in FILE, as for `match`."""
+    said["metres"] = None if km is None else km * 1_000
+    said["budget_minor"] = None if budget is None else _parse_budget(state, budget)
+    said["criteria"] = list(said["criteria"])
+    arguments = {name: value for name, value in said.items() if value not in (None, "")}
+    response = state.call("list.plan", **_load_list_arguments(state, file), **arguments)
+    if as_json:
+        output.print_json(response)
+        return
+    best_plan, *_others = response["plans"]
+    print_plan(best_plan)
+    if best_plan["missing"]:
+        output.print_note("Your own goods are left out.")
+    if optimality := best_plan["assurance"]:
+        output.print_line(optimality["text"])
+        if optimality["known"] == "no_solver":
+            output.print_note("OR-Tools can prove it: `pip install 'coopnode[planner]'`, then start the node again.")
+    output.print_line()
+    output.print_table(
+        ("by", ">money", ">km", ">minutes", ">stops", ">missing"), map(_format_plan_row, response["plans"])
+    )
+    if response["note"]:
+        output.print_note(response["note"])
+
+
+def print_plan(route: dict[str, Any]) -> None:
+    """Print a plan's stops, shipments and missing items."""
+    for number, stop in enumerate(route["stops"], 1):
+        output.print_line(f"{number}. {stop['member_name']}, {stop['arrive'][-5:]}, {stop['metres'] / 1_000:.1f} km")
+        _print_items(stop["things"])
+    for shipment in route["parcels"]:
+        output.print_line(
+            f"{shipment['member_name']} sends by {shipment['way'] or 'delivery'}, {shipment['fee']['text']}"
+        )
+        _print_items(shipment["things"])
+    for item in route["missing"]:
+        output.print_line(f"Missing: {item['line']}. {item['text']}")
+
+
+def _print_items(items: list[dict[str, Any]]) -> None:
+    for item in items:
+        output.print_line(f"   {item['buy']} {item['title']}, {item['cost']['text']}")
+
+
+def _format_plan_row(route: dict[str, Any]) -> tuple[str, ...]:
+    costs = [price["text"] for price in (route["goods"], route["delivery"]) if price and price["minor"]]
+    return (
+        route["mode"].replace("_", " "),
+        " + ".join(costs),
+        f"{route['metres'] / 1_000:.1f}",
+        str(route["seconds"] // 60),
+        str(len(route["stops"])),
+        str(len(route["missing"])),
+    )
+
+
+def _format_match_row(line: dict[str, Any]) -> tuple[str, ...]:
+    product = min((item for item in line["things"] if item["will_do"]), key=_get_cost_sort_key, default=None)
+    if product is None:
+        return line["raw"], "nobody has it", "", "", "", ""
+    offer = product["offers"][0]
+    more = f" and {product['sellers'] - 1} more" if product["sellers"] > 1 else ""
+    cost = "" if offer["cost"] is None else offer["cost"]["text"]
+    return line["raw"], offer["title"], offer["buy"], cost, offer["member_name"] + more, product["number"]
+
+
+def _get_cost_sort_key(product: dict[str, Any]) -> tuple[bool, int]:
+    cost = product["offers"][0]["cost"]
+    return cost is None, 0 if cost is None else cost["minor"]
+
+
+def _load_list_arguments(state: CliContext, file: str) -> dict[str, Any]:
+    """Return the text of a file, or else of the saved list with that name."""
+    if file != "-" and not Path(file).exists():
+        saved = next((item for item in state.call("list.show")["lists"] if item["name"] == file), None)
+        if saved is None:
+            raise InvalidInputError(f"There is no file '{file}', and you keep no list of this name.")
+        return {"text": state.call("list.show", name=file)["text"]}
+    return {"text": _read_list_file(file)}
+
+
+def _read_list_file(file: str) -> str:
+    if Path(file).is_dir():
+        raise InvalidInputError(f"{file} is a folder: name the file in it.")
+    data = sys.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
+    from coopnode.shopping.models import decode_text_file
+
+    return decode_text_file(data)
+
+
+def _parse_budget(state: CliContext, text: str) -> int:
+    from coopnode.common import config
+    from coopnode.common.errors import ParseError
+    from coopnode.common.money import parse_price
+
+    try:
+        price_minor = parse_price(text, config.load_config(state.data_dir.config).currency)
+        if not price_minor:
+            raise ParseError("for nothing there is nothing to buy: leave --budget out, or say how much you have")
+        return price_minor
+    except ParseError as error:
+        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error

@@ -1,0 +1,103 @@
+"""The `coopnode reference` and `coopnode room vouch` commands: buyer testimonials."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+
+
+@click.group("reference")
+@with_examples("coopnode reference list", "coopnode reference publish 7be2")
+def testimonial_group() -> None:
+    """Publish or hide testimonials from your buyers."""
+
+
+@testimonial_group.command("list")
+@click.argument("member", default="")
+@json_option
+@with_examples("coopnode reference list", "coopnode reference list 'Valley Solar'")
+@pass_state
+def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
+    """List your testimonials, or those published by MEMBER."""
+    response = state.call("reference.list", member=member)
+    if as_json:
+        output.print_json(response)
+        return
+    rows = [
+        (
+            testimonial["key"],
+            testimonial["goal"],
+            testimonial["result"].replace("_", " "),
+            f"{testimonial['minutes'] / 60:.4g} h" if testimonial["minutes"] else "",
+            f"a guest of {testimonial['buyer_name']}" if testimonial["is_guest"] else testimonial["buyer_name"],
+            output.format_age(testimonial["age_s"]),
+            *(() if member else ("everybody" if testimonial["is_shown"] else "only you",)),
+        )
+        for testimonial in response["references"]
+    ]
+    if rows:
+        columns = ("key", "goal", "result", ">help", "says", "since", *(() if member else ("read by",)))
+        output.print_table(columns, rows)
+    output.print_line(f"{output.pluralize(len(rows), 'reference')} for {response['name']}.")
+
+
+@testimonial_group.command("publish")
+@click.argument("key")
+@json_option
+@with_examples("coopnode reference publish 7be2")
+@pass_state
+def publish_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
+    """Publish a testimonial. KEY is a key or prefix from `list`."""
+    response = state.call("reference.publish", key=key)
+    output.print_published(
+        response,
+        f"Everybody can read now what {response['reference']['buyer_name']} says: "
+        f"{_format_summary(response['reference'])}",
+        as_json=as_json,
+    )
+
+
+@testimonial_group.command("hide")
+@click.argument("key")
+@json_option
+@with_examples("coopnode reference hide 7be2")
+@pass_state
+def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
+    """Hide a testimonial. KEY is a key from `list`.
+
+    You can publish it again as long as you have its room.
+    """
+    response = state.call("reference.hide", key=key)
+    output.print_published(response, f"Nobody reads {response['key']} on your page any more.", as_json=as_json)
+
+
+@click.command("vouch")
+@click.argument("room")
+@click.argument("who")
+@click.option("--text", default="", help="What you want to say about the help, for everybody.")
+@click.option("--hours", default="", help="Hours of help that you confirm; without it those that the room says.")
+@json_option
+@with_examples("coopnode room vouch Energy 'Valley Solar' --text 'Quick, clean, and it works'")
+@pass_state
+def give_testimonial(state: CliContext, room: str, who: str, text: str, hours: str, *, as_json: bool) -> None:
+    """Give WHO a public testimonial for the closed ROOM."""
+    response = state.call("room.vouch", room=room, who=who, text=text, hours=hours)
+    if as_json:
+        output.print_json(response)
+    else:
+        output.print_line(f"{response['who']} can show to everybody: {_format_summary(response['reference'])}")
+
+
+def add_room_commands(room: click.Group) -> None:
+    """Add the testimonial command to the `room` group."""
+    room.add_command(give_testimonial)
+
+
+def _format_summary(testimonial: dict[str, Any]) -> str:
+    """Summarize a goal's result in one line."""
+    summary = f"'{testimonial['goal']}' {testimonial['result'].replace('_', ' ')}"
+    return f"{summary}, {testimonial['minutes'] / 60:.4g} h of help" if testimonial["minutes"] else summary

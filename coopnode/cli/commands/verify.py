@@ -1,0 +1,333 @@
+"""The `coopnode verify` command: verify a state proof, trusting only the co-op ID.
+
+Needs no node or data directory, and the proof may come from any source.
+"""
+
+from __future__ import annotations
+
+import time
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import json_option, with_examples
+from coopnode.common.errors import InvalidInputError, NodeError
+
+if TYPE_CHECKING:
+    from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
+    from coopnode.protocol.governance.offer_proof import VerifiedOffer
+    from coopnode.protocol.governance.state_proofs import VerifiedState
+    from coopnode.protocol.orders.order_proof import OrderProof
+
+RESPONSE_TIMEOUT_S = 15
+PROOF_PATH_PREFIX = "/api/v1/proof/"
+PROOF_KINDS_BY_PATH = {"/listing/": "listing", "/members/": "member", "/policy/": "policy", "/votes/": "outcome"}
+"""Maps the path prefix of a web page to its kind of proof."""
+
+
+@dataclass(frozen=True, slots=True)
+class VerifiedClaim:
+    """A proven fact: its description, whether it is affirmative, and its machine-readable fields."""
+
+    text: str
+    is_positive: bool
+    fields: dict[str, Any]
+
+
+@click.command()
+@click.argument("source", metavar="URL|FILE")
+@click.option("--coop", metavar="ID", help="The co-op id, 64 hex digits: from an invitation or a receipt.")
+@json_option
+@with_examples(
+    "coopnode verify https://shop.example/listing/b6e3f0a1…/H-003 --coop 9f0c2a41…",
+    "coopnode verify https://shop.example/policy/fee_bp --coop 9f0c2a41…",
+    "coopnode verify offer.coopnode --coop 9f0c2a41…",
+)
+@click.pass_context
+def verify(context: click.Context, source: str, coop: str | None, *, as_json: bool) -> None:
+    """Verify a proof without trusting the node that sent it.
+
+    Works for listings, orders, members, testimonials, policy values and votes. URL is the address of the page on any
+    node. FILE is a saved proof. Exits with code 1 if the claim does not hold.
+    """
+    from coopnode.protocol.encoding import decode
+    from coopnode.protocol.goal_rooms import testimonial as room_testimonial
+    from coopnode.protocol.governance import offer_proof as governance_offer_proof
+    from coopnode.protocol.governance import state_proofs
+    from coopnode.protocol.limits import MAX_MESSAGE_BYTES
+    from coopnode.protocol.orders import order_proof
+
+    coop_id = None if coop is None else _parse_hex(coop, 32, "A co-op id")
+    path = _get_proof_path(source) if "://" in source else None
+    data = Path(source).read_bytes() if path is None else _fetch_proof(source, path)
+    value = decode(data, MAX_MESSAGE_BYTES)
+    if isinstance(value, list) and len(value) == len(governance_offer_proof.OFFER_PROOF_FIELDS):
+        offer_proof = governance_offer_proof.verify_offer_proof(data, coop_id)
+        state_proof, claims = offer_proof.state, [_describe_offer(offer_proof)]
+    elif isinstance(value, list) and len(value) == len(order_proof.FIELDS):
+        order = order_proof.verify_order_proof(data, coop_id)
+        state_proof, claims = order.state_proof, [_describe_order(order)]
+    elif isinstance(value, list) and len(value) == len(room_testimonial.PROOF_FIELDS):
+        testimonial, state_proof = room_testimonial.verify_testimonial_proof(data, coop_id)
+        claims = [_describe_testimonial(testimonial, state_proof)]
+    else:
+        state_proof = state_proofs.verify_state_proof(data, coop_id)
+        claims = [
+            claim for key in state_proof.entries if (claim := _describe_state_entry(state_proof, key)) is not None
+        ]
+    if path is not None and not any(_matches_request(path, claim.fields) for claim in claims):
+        raise NodeError("The node has answered with a proof of something else.")
+    _print_claims(state_proof, claims, is_coop_given=coop is not None, as_json=as_json)
+    if not all(claim.is_positive for claim in claims):
+        context.exit(1)
+
+
+def _print_claims(
+    state_proof: VerifiedState, claims: list[VerifiedClaim], *, is_coop_given: bool, as_json: bool
+) -> None:
+    if as_json:
+        serialized = [{**claim.fields, "text": claim.text, "good": claim.is_positive} for claim in claims]
+        source = {
+            "coop": state_proof.name,
+            "coop_id": state_proof.coop_id.hex(),
+            "page": state_proof.slot,
+            "page_ms": state_proof.time_ms,
+        }
+        output.print_json({**source, "proved": serialized})
+        return
+    for claim in claims:
+        output.print_line(claim.text)
+    output.print_line(
+        f"So says page {state_proof.slot:,} of {state_proof.name}, signed {_format_ago(state_proof.time_ms)}; "
+        "the proof is right."
+    )
+    if not is_coop_given:
+        output.print_line(
+            "But is it the right co-op? Compare its id with one that you have from elsewhere: "
+            f"{state_proof.coop_id.hex()}"
+        )
+    output.print_note(
+        "Nothing can prove that there is no later word: ask another member's node if this one may be behind."
+    )
+
+
+# Describing proofs
+
+
+def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
+    """Describe a proven listing with its price and stock."""
+    from coopnode.common.money import format_milli, format_minor
+    from coopnode.protocol.catalog import records
+    from coopnode.protocol.errors import ProtocolError
+
+    def parse_record(collection: str, key: bytes, value: bytes | None) -> dict[str, Any]:
+        try:
+            return {} if value is None else records.decode_record(collection, key, value)
+        except ProtocolError:
+            return {}  # an invalid record counts as absent
+
+    key, member_id = offer_proof.sku.encode(), offer_proof.seller.member_id.hex()
+    listing = parse_record(records.LISTING, key, offer_proof.listing)
+    stock = parse_record(records.STOCK, key + b"\0", offer_proof.stock)
+    name = parse_record(records.PROFILE, records.PROFILE_KEY, offer_proof.profile).get(
+        "name", f"Member {member_id[:12]}"
+    )
+    fields = {"what": "listing", "name": f"{member_id}/{offer_proof.sku}", "said_ms": offer_proof.head.signed_at_ms}
+    if not listing:
+        return VerifiedClaim(
+            f"{name} does not sell '{offer_proof.sku}', or not any more.", False, {**fields, "listing": None}
+        )
+    price = "no price"
+    if "price_minor" in listing:
+        price = format_minor(listing["price_minor"], listing["currency"])
+    text = f"{name} offers {listing['title']} for {price}: signed {_format_ago(offer_proof.head.signed_at_ms)}"
+    if "quantity_milli" in stock:
+        text += f", {format_milli(stock['quantity_milli'])} in stock {_format_ago(stock['said_ms'])}"
+    listing_fields = {name: value for name, value in listing.items() if name != "pictures"}
+    text = f"{text}. {name} is a member in good standing since {output.format_time(offer_proof.seller.since_ms)}."
+    return VerifiedClaim(text, True, {**fields, "listing": listing_fields, "stock": stock or None})
+
+
+def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
+    """Describe a proven order and its status."""
+    from coopnode.common.money import format_minor
+    from coopnode.protocol.messaging.messages import get_party_member_id
+
+    order = order_proof.order
+    seller, buyer = get_party_member_id(order.seller).hex(), get_party_member_id(order.buyer).hex()
+    label = f"{'a guest of member' if order.buyer[-1] else 'member'} {buyer[:12]}"
+    total = format_minor(order.total.total_minor, order.currency) if order.currency else "no price yet"
+    items = ", ".join(
+        f"{quantity} x {line.quoted['title']}"
+        for line in order.lines
+        if (quantity := order.get_billable_quantity(line))
+    )
+    text = (
+        f"Order {order.number or order_proof.thread_id.hex()[:12]} of {label} from member {seller[:12]}: {order.status}"
+    )
+    signers = "the seller, who wrote for the guest" if seller == buyer else "both"
+    text += (
+        f"; {items}; {total}. Signed by {signers}, the last word {_format_ago(order.history[-1].message.sent_at_ms)}."
+    )
+    fields = {
+        "what": "order",
+        "name": order_proof.thread_id.hex(),
+        "seller": seller,
+        "buyer": buyer,
+        "status": order.status.value,
+    }
+    return VerifiedClaim(text, True, {**fields, "number": order.number, "total_minor": order.total.total_minor})
+
+
+def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedState) -> VerifiedClaim:
+    """Describe a proven testimonial."""
+    from coopnode.protocol.messaging.messages import get_party_member_id
+
+    buyer, subject = get_party_member_id(testimonial.buyer), testimonial.subject_id.hex()
+    entry, is_guest = state_proof.get_member(buyer), testimonial.buyer[-1] != 0
+    label = f"{'A guest of member' if is_guest else 'Member'} {buyer.hex()[:12]}"
+    text = (
+        f"{label} says of member {subject[:12]}: '{testimonial.goal}' was {testimonial.result.value.replace('_', ' ')}"
+    )
+    for name, unit, baseline, target, reached in testimonial.metrics:
+        result = f"{target} agreed" if reached is None else reached
+        text += f"; {name} {'' if baseline is None else f'{baseline} -> '}{result} {unit}".rstrip()
+    if testimonial.minutes:
+        text += f"; {testimonial.minutes / 60:.4g} h of help"
+    text += f". Signed {_format_ago(testimonial.at_ms)}."
+    if entry is not None and not entry.is_current:
+        text += f" {buyer.hex()[:12]} is no longer in the co-op: {entry.status}."
+    fields = {
+        "what": "reference",
+        "name": f"{subject}/{testimonial.key.decode()}",
+        "buyer": buyer.hex(),
+        "is_guest": is_guest,
+    }
+    details = {
+        "goal": testimonial.goal,
+        "result": testimonial.result.value,
+        "said": testimonial.text,
+        "minutes": testimonial.minutes,
+    }
+    return VerifiedClaim(text, True, {**fields, **details, "at_ms": testimonial.at_ms})
+
+
+def _describe_state_entry(state_proof: VerifiedState, key: bytes) -> VerifiedClaim | None:
+    """Describe an entry of the co-op state. Return None for entries that only support the proof."""
+    kind, _, name = key.partition(b"/")
+    if kind == b"member":
+        return _describe_member(state_proof, name)
+    if kind == b"policy":
+        return _describe_policy_value(state_proof, name.decode())
+    if kind == b"outcome":
+        return _describe_outcome(state_proof, key, name.hex())
+    return None
+
+
+def _describe_member(state_proof: VerifiedState, member_id: bytes) -> VerifiedClaim:
+    """Describe whether a member is in good standing."""
+    entry, label = state_proof.get_member(member_id), member_id.hex()[:12]
+    fields = {"what": "member", "name": member_id.hex()}
+    if entry is None:
+        return VerifiedClaim(f"{label} has never been a member.", False, {**fields, "status": None})
+    is_in_good_standing = entry.is_current and not entry.suspended_until_ms
+    status = "suspended" if entry.is_current and not is_in_good_standing else entry.status
+    since = f"since {output.format_time(entry.since_ms)}"
+    text = (
+        f"{label} is a member in good standing {since}."
+        if is_in_good_standing
+        else f"{label} is not in good standing: {status}."
+    )
+    return VerifiedClaim(text, is_in_good_standing, {**fields, "status": status, "since_ms": entry.since_ms})
+
+
+def _describe_policy_value(state_proof: VerifiedState, name: str) -> VerifiedClaim:
+    """Describe a policy parameter."""
+    from coopnode.governance import labels as governance_labels
+    from coopnode.protocol.governance.parameters import PARAMETERS
+
+    parameter, fields = state_proof.get_policy_entry(name), {"what": "policy", "name": name}
+    if parameter is None and name not in PARAMETERS:
+        return VerifiedClaim(f"The co-op has set nothing called '{name}'.", False, {**fields, "value": None})
+    value = PARAMETERS[name].default if parameter is None else parameter.value
+    since = ", as it came." if parameter is None else f", since {output.format_time(parameter.since_ms)}."
+    text = f"{governance_labels.get_parameter_label(name)}: {governance_labels.format_policy_value(name, value)}{since}"
+    since_ms = None if parameter is None else parameter.since_ms
+    return VerifiedClaim(f"{text[:1].upper()}{text[1:]}", True, {**fields, "value": value, "since_ms": since_ms})
+
+
+def _describe_outcome(state_proof: VerifiedState, key: bytes, poll: str) -> VerifiedClaim:
+    """Describe the result of a poll."""
+    line, fields = state_proof.get_entry(key), {"what": "outcome", "name": poll}
+    if line is None:
+        return VerifiedClaim(f"No vote {poll[:12]} has ended.", False, {**fields, "fate": None})
+    _, result, slot, _, voters, eligible, _ = line
+    text = f"Vote {poll[:12]} has ended on page {slot:,}: {result.replace('_', ' ')}. {voters:,} of {eligible:,} voted."
+    return VerifiedClaim(text, True, {**fields, "fate": result, "voters": voters, "entitled": eligible})
+
+
+def _format_ago(time_ms: int) -> str:
+    return f"{output.format_age(max(0, time.time_ns() // 1_000_000 - time_ms) // 1_000)} ago"
+
+
+# Fetching proofs
+
+
+def _parse_hex(text: str, length: int, label: str) -> bytes:
+    try:
+        data = bytes.fromhex(text)
+    except ValueError:
+        data = b""
+    if len(data) != length:
+        raise InvalidInputError(f"{label} has {2 * length} hex digits.")
+    return data
+
+
+def _get_proof_path(url: str) -> str:
+    """Return the API path of the proof for a page URL. Raises InvalidInputError."""
+    path = "/" + url.partition("://")[2].partition("#")[0].partition("/")[2]
+    if path.startswith(PROOF_PATH_PREFIX):
+        return path
+    for prefix, kind in PROOF_KINDS_BY_PATH.items():
+        if path.startswith(prefix) and path != prefix:
+            return f"{PROOF_PATH_PREFIX}{kind}/{path.removeprefix(prefix)}"
+    raise InvalidInputError(
+        "Give the address of the page of an offer, a member, a value or a vote, as the browser shows it."
+    )
+
+
+def _matches_request(path: str, fields: dict[str, Any]) -> bool:
+    """Return whether a proof is about the requested object."""
+    from urllib.parse import parse_qs, unquote, urlsplit
+
+    parts = urlsplit(path)
+    sku = parse_qs(parts.query).get("sku", [""])[0]
+    kind, _, name = unquote(parts.path.removeprefix(PROOF_PATH_PREFIX)).partition("/")
+    name = f"{name}{sku}" if kind == "listing" and name.endswith("/") else name
+    return (kind, name.lower()) == (fields["what"], fields["name"].lower())
+
+
+def _fetch_proof(url: str, path: str) -> bytes:
+    """Download a proof, with a size limit and without following redirects."""
+    import http.client
+
+    from coopnode.protocol.limits import MAX_MESSAGE_BYTES
+
+    scheme, _, rest = url.partition("://")
+    if scheme not in ("http", "https"):
+        raise InvalidInputError("The address of a node begins with http:// or https://.")
+    connection_class = http.client.HTTPSConnection if scheme == "https" else http.client.HTTPConnection
+    try:
+        with closing(connection_class(rest.partition("/")[0], timeout=RESPONSE_TIMEOUT_S)) as connection:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            data: bytes = response.read(MAX_MESSAGE_BYTES + 1)
+    except (OSError, http.client.HTTPException, ValueError) as error:
+        raise NodeError(f"No proof came from {url}: {error or type(error).__name__}.") from error
+    if response.status != 200:
+        raise NodeError(f"No proof came from {url}: it answered with status {response.status}.")
+    return data

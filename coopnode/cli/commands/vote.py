@@ -1,0 +1,325 @@
+"""The `coopnode vote` commands. Tallies are computed by the node; `propose` is in `vote_propose`."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.commands.vote_propose import propose
+from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+
+SHORT_ID_LENGTH = 8
+"""Length of the ID prefix that is displayed and accepted."""
+STATE_LABELS = {
+    "proposed": "proposed",
+    "notice": "notice",
+    "open": "open",
+    "counting": "being counted",
+    "carried": "carried",
+    "enacted": "in force",
+    "rejected": "not carried",
+    "no_quorum": "too few voted",
+    "void": "void",
+}
+HIDDEN_RESULTS_NOTE = (
+    "The count is hidden until the poll closes: in commands, on pages and in the API. "
+    "The ballots lie on every member's node all the same, and whoever reads its own store can count them."
+)
+
+
+@click.group()
+@with_examples("coopnode vote list", "coopnode vote cast 3f2a91c0 yes")
+def vote() -> None:
+    """Propose, discuss and vote on decisions."""
+
+
+vote.add_command(propose)
+
+
+@vote.command("list")
+@click.option("--all", "everything", is_flag=True, help="Also those that are over.")
+@json_option
+@with_examples("coopnode vote list", "coopnode vote list --all")
+@pass_state
+def list_votes(state: CliContext, *, everything: bool, as_json: bool) -> None:
+    """List active proposals. A star marks those awaiting you."""
+    _print_proposals(state.call("vote.list"), include_finished=everything, as_json=as_json)
+
+
+def _print_proposals(response: dict[str, Any], *, include_finished: bool, as_json: bool) -> None:
+    if as_json:
+        output.print_json(response)
+        return
+    awaiting_ids = {entry["id"] for entry in response["waiting_for_you"]}
+    proposals = response["proposals"]
+    visible = [
+        entry
+        for entry in proposals
+        if include_finished or entry["state"] in ("proposed", "notice", "open", "counting", "carried")
+    ]
+    if visible:
+        output.print_table(
+            ("", "id", "title", "state", "until", ">voted"), [_format_row(entry, awaiting_ids) for entry in visible]
+        )
+    output.print_line(_format_summary(len(visible), len(proposals) - len(visible), len(awaiting_ids)))
+
+
+def _format_row(entry: dict[str, Any], awaiting_ids: set[str]) -> tuple[str, ...]:
+    until = {
+        "notice": entry["opens_ms"],
+        "open": entry["closes_ms"],
+        "counting": entry["closes_ms"],
+        "carried": entry["enact_ms"],
+    }.get(entry["state"])
+    tally = entry["tally"]
+    voted = f"{tally['voters']:,} of {tally['entitled']:,}" if tally else ""
+    star = "*" if entry["id"] in awaiting_ids else ""
+    return (
+        star,
+        entry["id"][:SHORT_ID_LENGTH],
+        entry["title"],
+        STATE_LABELS[entry["state"]],
+        output.format_time(until) if until else "",
+        voted,
+    )
+
+
+def _format_summary(visible: int, finished: int, awaiting: int) -> str:
+    parts = [f"{output.pluralize(visible, 'proposal')}."]
+    if finished:
+        parts.append(f"{finished:,} more {'is' if finished == 1 else 'are'} over: `coopnode vote list --all`.")
+    if awaiting:
+        parts.append(f"{output.pluralize(awaiting, 'vote')} {'waits' if awaiting == 1 else 'wait'} for your ballot.")
+    return " ".join(parts)
+
+
+@vote.command("show")
+@click.argument("proposal", required=False)
+@json_option
+@with_examples("coopnode vote show 3f2a91c0")
+@pass_state
+def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None:
+    """Show a proposal with its tally, ballots and comments.
+
+    PROPOSAL is an ID prefix. Without it, this is the same as `coopnode vote list`.
+    """
+    if proposal is None:
+        _print_proposals(state.call("vote.list"), include_finished=False, as_json=as_json)
+        return
+    response = state.call("vote.show", proposal=proposal)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(response["title"])
+    output.print_line(
+        f"Proposed by {response['proposer_name']} on {output.format_time(response['said_ms'])}. Id: {response['id']}"
+    )
+    print_effect(response)
+    if response["text"]:
+        output.print_line()
+        output.print_line(response["text"], multiline=True)
+    output.print_line()
+    print_poll_status(response)
+    for number, option in enumerate(response["options"], 1):
+        output.print_line(f"  {number}  {option}")
+    output.print_line(response["receipt"]["text"])
+    if response["may_appeal"]:
+        output.print_line("You can appeal until it takes effect: coopnode vote propose 'Why I should stay' --appeal")
+    ballots = [(entry["name"], entry["choice"], entry["why"]) for entry in response["ballots"]]
+    if ballots:
+        output.print_line()
+        output.print_table(("member", "ballot", "why"), ballots)
+    for entry in response["comments"]:
+        output.print_line()
+        output.print_line(f"{entry['name']}, {output.format_time(entry['said_ms'])}:")
+        output.print_line(entry["text"], multiline=True)
+    if response["outcome"]:
+        output.print_line()
+        output.print_line(f"What came of it, says {response['outcome']['name']}:")
+        output.print_line(response["outcome"]["text"], multiline=True)
+
+
+def print_effect(response: dict[str, Any]) -> None:
+    """Print what a proposal does if it passes."""
+    if response["effect"]["what"] != "resolve":
+        output.print_line(f"If carried, it {response['effect']['text']}.")
+
+
+def print_poll_status(response: dict[str, Any]) -> None:
+    """Print a proposal's stage, rule, and final or provisional tally."""
+    output.print_line(_describe_stage(response))
+    if response["rule"] and response["state"] in ("proposed", "notice", "open"):
+        output.print_line(f"Decided as '{response['decision']}': {response['rule']['text']}.")
+    final_tally, tally = response["counted"], response["tally"]
+    if final_tally:
+        output.print_line(f"Official, page {final_tally['page']}: {final_tally['text']}. {final_tally['turnout']}.")
+    if response["state"] in ("open", "counting"):
+        if "text" in tally:
+            void_note = (
+                f" {output.pluralize(tally['doubled'], 'ballot')} void: cast twice, differently."
+                if tally["doubled"]
+                else ""
+            )
+            output.print_line(f"Provisional, this node's own count: {tally['text']}. {tally['turnout']}.{void_note}")
+        else:
+            output.print_line(f"{tally['turnout']}.")
+    if response["hidden"] and response["state"] in ("notice", "open"):
+        output.print_line(HIDDEN_RESULTS_NOTE)
+
+
+def _describe_stage(proposal: dict[str, Any]) -> str:
+    short_id = proposal["id"][:SHORT_ID_LENGTH]
+    match proposal["state"]:
+        case "proposed":
+            missing = proposal["seconds_needed"] - len(proposal["seconds"])
+            if missing <= 0:
+                return "It comes to a vote with the next page of the minute book."
+            condition = f"{output.pluralize(missing, 'more member')} second{'s' if missing == 1 else ''} it"
+            return f"It comes to a vote when {condition}: coopnode vote second {short_id}"
+        case "notice":
+            return (
+                f"Voting begins on {output.format_time(proposal['opens_ms'])} and ends on "
+                f"{output.format_time(proposal['closes_ms'])}."
+            )
+        case "open":
+            return f"Open until {output.format_time(proposal['closes_ms'])}."
+        case "counting":
+            return f"Closed since {output.format_time(proposal['closes_ms'])}; the tellers are counting."
+        case "carried":
+            return f"Carried; takes effect on {output.format_time(proposal['enact_ms'])}."
+        case "enacted":
+            return f"Carried, and in force since page {proposal['page']}."
+        case "rejected":
+            return f"Not carried (page {proposal['page']})."
+        case "no_quorum":
+            return f"Not carried: too few have voted, twice (page {proposal['page']})."
+        case _:
+            return (
+                "Carried, but it did not take effect: it was lifted, or not possible any more (page "
+                f"{proposal['page']})."
+            )
+
+
+@vote.command("second")
+@click.argument("proposal")
+@json_option
+@with_examples("coopnode vote second 3f2a91c0")
+@pass_state
+def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
+    """Second PROPOSAL. This is not a vote in favor."""
+    response = state.call_and_broadcast("vote.second", proposal=proposal)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"You have seconded '{response['title']}'.")
+    output.print_line(_describe_stage(response))
+
+
+@vote.command("cast")
+@click.argument("proposal")
+@click.argument("choice", nargs=-1, required=True)
+@click.option("--why", default="", help="Your reason, for all to read.")
+@json_option
+@with_examples(
+    "coopnode vote cast 3f2a91c0 yes --why 'More customers'",
+    "coopnode vote cast 81b6e2d4 1.5%",
+    "coopnode vote cast c07d15aa 'Anna > Carl > Bert'",
+    "coopnode vote cast 5e90f3b1 Anna=5 Bert=2",
+)
+@pass_state
+def cast_ballot(state: CliContext, proposal: str, choice: tuple[str, ...], why: str, *, as_json: bool) -> None:
+    """Cast or change your ballot on PROPOSAL.
+
+    CHOICE is yes, no or abstain; a number such as 1.5%; or option names or numbers, either ranked with '>' or each with
+    its points. Ballots are visible to all members.
+    """
+    response = state.call_and_broadcast("vote.cast", proposal=proposal, choice=" ".join(choice), why=why)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"Your ballot on '{response['title']}': {response['said']}.")
+    output.print_line(response["receipt"]["text"])
+    output.print_line(
+        f"The poll is open until {output.format_time(response['closes_ms'])}. {response['tally']['turnout']}."
+    )
+
+
+@vote.command("comment")
+@click.argument("proposal")
+@click.argument("text")
+@json_option
+@with_examples("coopnode vote comment 3f2a91c0 'Who would open the shop?'")
+@pass_state
+def add_comment(state: CliContext, proposal: str, text: str, *, as_json: bool) -> None:
+    """Post a comment on PROPOSAL, visible to all members."""
+    response = state.call_and_broadcast("vote.comment", proposal=proposal, text=text)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"Your comment on '{response['title']}' is number {len(response['comments'])}.")
+
+
+@vote.command("conclude")
+@click.argument("proposal")
+@click.argument("text")
+@json_option
+@with_examples("coopnode vote conclude 3f2a91c0 'We open on Mondays from May on; Anna has the key.'")
+@pass_state
+def publish_outcome(state: CliContext, proposal: str, text: str, *, as_json: bool) -> None:
+    """Publish the outcome of your PROPOSAL as TEXT.
+
+    Run the command again to correct it.
+    """
+    response = state.call_and_broadcast("vote.conclude", proposal=proposal, text=text)
+    if as_json:
+        output.print_json(response)
+        return
+    output.print_line(f"'{response['title']}' is concluded with your words. All members can read them.")
+
+
+@vote.command()
+@click.option(
+    "--ics",
+    type=click.Path(dir_okay=False, allow_dash=True),
+    help="Write all dates as a calendar file; - for the terminal.",
+)
+@json_option
+@with_examples("coopnode vote remind", "coopnode vote remind --ics votes.ics")
+@pass_state
+def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
+    """List the polls awaiting your ballot.
+
+    Exits with code 1 if there are any. Otherwise exits with 0 and prints nothing in a pipe, so cron only sends an email
+    when there is something to do.
+    """
+    if ics is not None:
+        _write_calendar(state, ics)
+        return
+    awaiting = state.call("vote.list")["waiting_for_you"]
+    if as_json:
+        output.print_json({"waiting_for_you": awaiting})
+    elif awaiting:
+        for entry in awaiting:
+            output.print_line(
+                f"'{entry['title']}' waits for your ballot until {output.format_time(entry['closes_ms'])}:"
+            )
+            output.print_line(f"  coopnode vote cast {entry['id'][:SHORT_ID_LENGTH]} ...")
+    elif sys.stdout.isatty():
+        output.print_line("No vote waits for your ballot.")
+    if awaiting:
+        raise click.exceptions.Exit(1)
+
+
+def _write_calendar(state: CliContext, path: str) -> None:
+    text = state.call("vote.calendar")["calendar"]
+    if path == "-":
+        click.echo(text.encode(), nl=False)
+        return
+    Path(path).write_bytes(text.encode())
+    output.print_note(
+        f"{path} holds the dates of {output.pluralize(text.count('BEGIN:VEVENT'), 'vote')}. Open it with your calendar."
+    )

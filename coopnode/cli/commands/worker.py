@@ -1,0 +1,56 @@
+"""The `coopnode worker` command: a remote worker that serves buyers from another machine."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import replace
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.context import CliContext, pass_state, with_examples
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import InvalidInputError
+
+
+@click.command()
+@click.argument("store", envvar="COOPNODE_STORE", default="")
+@click.option("--node", "node_url", default="", help="Where the node is, if this machine reaches it elsewhere.")
+@click.option("--host", help="Address on which to listen, instead of that of the settings.")
+@click.option("--port", type=click.IntRange(0, 65535), help="Port, instead of that of the settings; 0: a free one.")
+@with_examples("coopnode worker postgresql://reader@db.example/hub --node http://10.0.0.5:8420 --host 0.0.0.0")
+@pass_state
+def worker(state: CliContext, store: str, node_url: str, host: str | None, port: int | None) -> None:
+    """Serve buyers from a remote node's PostgreSQL database.
+
+    STORE is the database URL and defaults to COOPNODE_STORE. Requests that only the node can handle are forwarded to
+    it. Runs until Ctrl-C.
+    """
+    import asyncio
+
+    from coopnode.common import config as config_module
+    from coopnode.common import logging
+    from coopnode.web.workers import remote
+
+    data_dir = DataDirectory(state.data_dir.path / "worker")
+    config = config_module.load_config(data_dir.config)
+    config = replace(
+        config,
+        store=store or config.store,
+        host=host or config.host,
+        port=config.port if port is None else port,
+    )
+    if not config.store.startswith(("postgresql://", "postgres://")):
+        raise InvalidInputError("Say where the node has its database: an address that begins with postgresql://.")
+    if node_url and not node_url.startswith(("http://", "https://")):
+        raise InvalidInputError("--node must begin with http:// or https://.")
+    logging.configure_logging(config.log_format, config.log_level)
+    data_dir.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with data_dir.lock():
+        asyncio.run(remote.serve(data_dir, config, node_url, _report_ready))
+    output.print_note("The worker has stopped.")
+
+
+def _report_ready(url: str) -> None:
+    output.print_line(f"The worker is running: {url}")
+    sys.stdout.flush()

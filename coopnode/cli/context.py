@@ -1,0 +1,177 @@
+"""Shared CLI infrastructure: context, `--json`, help examples, passphrases and error reporting.
+
+User-correctable errors are printed as one sentence; bugs still produce a traceback.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from inspect import cleandoc
+from pathlib import Path
+from typing import Any, TypeVar
+
+import click
+
+from coopnode.cli import output
+from coopnode.cli.rpc_client import RpcClient, connect
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import NodeError
+from coopnode.common.rpc import ResultT, RpcRequest
+
+PASSPHRASE_ENV_VAR = "COOPNODE_PASSPHRASE"  # noqa: S105 - (a variable name, not a secret)
+PASSPHRASE_FILE_ENV_VAR = "COOPNODE_PASSPHRASE_FILE"  # noqa: S105 - (a variable name, not a secret)
+F = TypeVar("F", bound=Callable[..., Any])
+_DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
+
+
+@dataclass(frozen=True, slots=True)
+class CliContext:
+    """The data directory selected by `--home`; passed to every command."""
+
+    data_dir: DataDirectory
+
+    @contextmanager
+    def open_client(self, key_passphrase: str | None = None) -> Iterator[RpcClient]:
+        """Yield an RPC client for the node, prompting for the passphrase if needed.
+
+        Raises NodeError if the data directory has no node.
+        """
+        client = connect(
+            self.data_dir, lambda: get_key_passphrase(self.data_dir) if key_passphrase is None else key_passphrase
+        )
+        try:
+            yield client
+        finally:
+            client.close()
+
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run one operation and return its result."""
+        with self.open_client() as client:
+            return client.execute(request)
+
+    def execute_and_broadcast(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation that sends something to other members, and warn if the node is not running."""
+        with self.open_client() as client:
+            result = client.execute(request)
+            if not client.is_running and len(client.call("coop.show")["members"]) > 1:
+                output.print_note("No node is running here: the other members hear of it with the next `coopnode run`.")
+        return result
+
+    def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
+        """Call one operation and return its result."""
+        with self.open_client() as client:
+            return client.call(name, **arguments)
+
+    def call_and_broadcast(self, name: str, /, **arguments: Any) -> dict[str, Any]:
+        """Call an operation that sends something to other members, and warn if the node is not running."""
+        with self.open_client() as client:
+            response = client.call(name, **arguments)
+            if not client.is_running and len(client.call("coop.show")["members"]) > 1:
+                output.print_note("No node is running here: the other members hear of it with the next `coopnode run`.")
+        return response
+
+
+pass_state = click.make_pass_decorator(CliContext)
+
+
+def json_option(function: F) -> F:
+    """Add the `--json` option."""
+    return click.option("--json", "as_json", is_flag=True, help="Print JSON, for scripts.")(function)
+
+
+def with_examples(*lines: str) -> Callable[[F], F]:
+    """Append examples to a command's help. Must be applied before the command decorator."""
+
+    def decorate(function: F) -> F:
+        text = "\n".join(f"  {line}" for line in lines)
+        function.__doc__ = f"{cleandoc(function.__doc__ or '')}\n\n\b\nExample:\n{text}\n"
+        return function
+
+    return decorate
+
+
+def get_key_passphrase(data_dir: DataDirectory) -> str | None:
+    """Return the passphrase from the environment or a prompt, or None if the keys are unencrypted."""
+    from coopnode.core import keystore
+
+    return prompt_passphrase() if keystore.is_encrypted(data_dir.keys) else None
+
+
+def read_passphrase_from_env() -> str | None:
+    """Return the passphrase from the environment or from the file named there."""
+    file = os.environ.get(PASSPHRASE_FILE_ENV_VAR)
+    if file and PASSPHRASE_ENV_VAR not in os.environ:
+        try:
+            return Path(file).read_text("utf-8").rstrip("\r\n")
+        except (OSError, ValueError) as error:
+            raise NodeError(f"The file {file}, which {PASSPHRASE_FILE_ENV_VAR} names, cannot be read.") from error
+    return os.environ.get(PASSPHRASE_ENV_VAR)
+
+
+def prompt_passphrase() -> str | None:
+    """Return a passphrase from the environment or a prompt, or None if there is no terminal."""
+    passphrase = read_passphrase_from_env()
+    if passphrase is None and sys.stdin is not None and sys.stdin.isatty():
+        passphrase = str(click.prompt("Passphrase", hide_input=True, err=True))
+    return passphrase
+
+
+class RootGroup(click.Group):
+    """The top-level command group. Reports user-correctable errors as one sentence with exit code 1."""
+
+    def main(self, *args: Any, **kwargs: Any) -> Any:
+        """Run the CLI, replacing characters that the terminal cannot encode."""
+        for stream in (sys.stdout, sys.stderr):
+            reconfigure = getattr(stream, "reconfigure", None)
+            if reconfigure is not None:
+                reconfigure(errors="replace")
+        return super().main(*args, **kwargs)
+
+    def invoke(self, context: click.Context) -> Any:
+        """Run the command and convert known errors to `ClickException`."""
+        try:
+            return super().invoke(context)
+        except Exception as error:
+            text = format_user_error(error)
+            if text is None:
+                raise
+            raise click.ClickException(output.sanitize_text(text)) from error
+
+
+def format_user_error(error: Exception) -> str | None:
+    """Return a user-facing message for `error`, or None for bugs and errors that click handles."""
+    if isinstance(error, (click.exceptions.Exit, click.ClickException, click.Abort, BrokenPipeError)):
+        return None
+    if isinstance(error, NodeError) or _is_instance_of(error, "coopnode.storage.database", "StorageError"):
+        return str(error)
+    if _is_instance_of(error, "coopnode.inventory.importers.tables", "UnreadableFileError"):
+        return str(error)
+    if _is_instance_of(error, "coopnode.catalog.search.index", "CorruptIndexError"):
+        return str(error)
+    if _is_instance_of(error, "coopnode.protocol.errors", "ProtocolError"):
+        return f"This was refused: {error}."
+    if isinstance(error, OSError):
+        return _format_os_error(error)
+    if isinstance(error, UnicodeEncodeError) or isinstance(error.__cause__, UnicodeEncodeError):
+        return "Something in this command is no text in UTF-8. Type it again, and see that your terminal uses UTF-8."
+    return None
+
+
+def _is_instance_of(error: Exception, module: str, name: str) -> bool:
+    # If the module is not loaded, it cannot have raised the error. Importing it here would slow every command.
+    loaded = sys.modules.get(module)
+    return loaded is not None and isinstance(error, getattr(loaded, name))
+
+
+def _format_os_error(error: OSError) -> str | None:
+    if error.errno in _DISK_FULL_ERRNOS:
+        return "The disk is full: free some space and try again. Nothing was lost."
+    if error.errno == errno.EPIPE or error.strerror is None:
+        return None
+    suffix = f" ({os.fsdecode(error.filename)})" if isinstance(error.filename, (str, bytes)) else ""
+    return f"The system refused: {error.strerror}{suffix}."

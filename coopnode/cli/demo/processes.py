@@ -1,0 +1,130 @@
+"""Node subprocesses for the demo.
+
+Each node runs with `--with-stdin` on a pipe held by this process, so it stops however this process ends.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from http.client import HTTPConnection, HTTPException
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from coopnode.cli.demo.shops import DemoShop
+from coopnode.cli.rpc_client import RpcClient, SocketRpcClient
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import NodeError
+
+STOP_TIMEOUT_S = 10
+_RESPONSE_TIMEOUT_S = 10
+
+
+class DemoFailedError(NodeError):
+    """A demo check failed."""
+
+
+class DemoNode:
+    """The node process of one demo shop."""
+
+    def __init__(self, shop: DemoShop, path: Path) -> None:
+        self.shop = shop
+        self.data_dir = DataDirectory(path)
+        self.member = ""
+        self.url = ""
+        self._log_path = path / "node.log"
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        """Start the process. `get_client` returns a client once it is ready."""
+        command = [sys.executable, "-m", "coopnode", "--home", str(self.data_dir.path), "run", "--with-stdin"]
+        # This process's settings must not apply to the five nodes.
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("COOPNODE_")}
+        with self._log_path.open("ab") as log:
+            self._process = subprocess.Popen(  # noqa: S603 (our own program, no shell)
+                command,
+                stdin=subprocess.PIPE,
+                stdout=log,
+                stderr=log,
+                env=environment,
+                start_new_session=True,  # Ctrl-C reaches only this process, which then stops the nodes
+            )
+
+    def get_client(self) -> RpcClient | None:
+        """Return a client for the node, or None if it is not ready yet."""
+        self.check_alive()
+        client = SocketRpcClient.find(self.data_dir)
+        if client is not None:
+            self.url = client.runtime_info.url
+        return client
+
+    def check_alive(self) -> None:
+        """Raise DemoFailedError if the process has exited."""
+        if self._process is not None and self._process.poll() is not None:
+            raise DemoFailedError(
+                f"The node of '{self.shop.name}' has ended; the end of {self._log_path}: {self._read_last_log_line()}"
+            )
+
+    def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
+        """Call an RPC operation as the shop's operator."""
+        client = self.get_client()
+        if client is None:
+            raise DemoFailedError(f"The node of '{self.shop.name}' does not answer.")
+        return client.call(name, **arguments)
+
+    def get(self, path: str) -> dict[str, Any] | None:
+        """Send a GET request to the public API. Return None on 404."""
+        self.check_alive()
+        address = urlsplit(self.url)
+        connection = HTTPConnection(address.hostname or "", address.port, timeout=_RESPONSE_TIMEOUT_S)
+        try:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            data = response.read()
+        except (OSError, HTTPException) as error:
+            raise DemoFailedError(f"{self.url}{path} does not answer: {error}.") from error
+        finally:
+            connection.close()
+        if response.status == 404:
+            return None
+        if response.status != 200:
+            raise DemoFailedError(f"{self.url}{path} answers {response.status}.")
+        body: dict[str, Any] = json.loads(data)
+        return body
+
+    def get_required(self, path: str) -> dict[str, Any]:
+        """Like `get`, but raise DemoFailedError on 404."""
+        body = self.get(path)
+        if body is None:
+            raise DemoFailedError(f"{self.url}{path} is not found.")
+        return body
+
+    def request_stop(self) -> None:
+        """Ask the process to stop, without waiting."""
+        if self._process is None:
+            return
+        if self._process.poll() is None:
+            self._process.terminate()
+        if self._process.stdin is not None:
+            self._process.stdin.close()
+
+    def wait_until_stopped(self) -> None:
+        """Wait for the process to exit, and kill it on timeout."""
+        if self._process is None:
+            return
+        try:
+            self._process.wait(STOP_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            self._process.wait()
+        self._process = None
+
+    def _read_last_log_line(self) -> str:
+        try:
+            lines = self._log_path.read_text("utf-8", "replace").strip().splitlines()
+        except OSError:
+            return "nothing"
+        return lines[-1] if lines else "nothing"

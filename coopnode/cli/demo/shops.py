@@ -1,0 +1,117 @@
+"""The five demo shops and their inventory files."""
+
+from __future__ import annotations
+
+import sys
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from coopnode.common.errors import NodeError
+
+REPO_ROOT = Path(__file__).resolve().parents[3]
+
+
+@dataclass(frozen=True, slots=True)
+class DemoShop:
+    """A demo shop. `extra_stock_file` is an optional export from a real shop system."""
+
+    dir_name: str
+    name: str
+    stock_file: str
+    description: str
+    """Profile text."""
+    coordinates: tuple[int, int]
+    """Latitude and longitude in units of 1e-7 degrees."""
+    address: str
+    opening_hours: str
+    """Opening hours in OpenStreetMap syntax."""
+    shipping_methods: dict[str, dict[str, Any]]
+    """Shipping terms by method name."""
+    extra_stock_file: str | None = None
+    pickup_routes: dict[str, dict[str, Any]] = field(default_factory=dict)
+    """Pickup route terms by route name."""
+
+    @property
+    def profile(self) -> dict[str, Any]:
+        """The shop's public profile."""
+        latitude, longitude = self.coordinates
+        place = {"lat_e7": latitude, "lon_e7": longitude}
+        details = {"address": self.address, "opening_hours": self.opening_hours, "languages": ["en", "de"]}
+        return {"name": self.name, "text": self.description, "place": place, **details}
+
+
+_PARCEL_SHIPPING = {"Parcel": {"fee_minor": 490, "free_from_minor": 6_000, "currency": "EUR", "days": [2, 3]}}
+_BIKE_SHIPPING = {"Cargo bike": {"fee_minor": 250, "currency": "EUR", "within_m": 5_000, "days": [1, 1]}}
+
+SHOPS = (
+    DemoShop(
+        "mill",
+        "Mill and Bakery",
+        "mill-and-bakery.csv",
+        "Flour from the grain of six farms around us, ground on stone, and bread from our own oven every morning.",
+        (470_512_000, 83_059_000),
+        "Mill Lane 4, Upper Valley",
+        "Tu-Sa 06:30-13:00",
+        _BIKE_SHIPPING,
+    ),
+    DemoShop(
+        "hardware",
+        "Hardware Store",
+        "hardware.csv",
+        "Screws by the piece, tools that last, and somebody who knows which one you need.",
+        (470_448_000, 83_341_000),
+        "Station Road 12, Valley Bridge",
+        "Mo-Fr 08:00-18:00; Sa 08:00-16:00",
+        _PARCEL_SHIPPING,
+    ),
+    DemoShop(
+        "garden",
+        "Garden and Seeds",
+        "garden-and-seeds.csv",
+        "Open-pollinated seeds, grown and tested here in the valley.",
+        (470_291_000, 82_874_000),
+        "Nursery Path 1, Lower Valley",
+        "Mo-Sa 09:00-18:00",
+        _PARCEL_SHIPPING | _BIKE_SHIPPING,
+        "woocommerce_sample_products.csv",
+    ),
+    DemoShop(
+        "bicycles",
+        "Bicycle Workshop",
+        "bicycle-workshop.csv",
+        "We mend what others replace. Parts and tyres for old and new bicycles.",
+        (470_603_000, 83_512_000),
+        "Bridge Street 3, Valley Bridge",
+        "Tu-Fr 10:00-18:30; Sa 10:00-14:00",
+        _PARCEL_SHIPPING,
+        "shopify_apparel.csv",
+        {"Cargo bike tour": {"fee_minor": 100, "per_stop_minor": 50, "per_km_minor": 20, "currency": "EUR"}},
+    ),
+    DemoShop(
+        "household",
+        "Household and Electrical",
+        "household-and-electrical.csv",
+        "Everything for the house, from the lamp to the last plug.",
+        (470_377_000, 83_228_000),
+        "Market Square 7, Lower Valley",
+        "Mo-Sa 09:00-18:00",
+        {},
+    ),
+)
+
+
+def get_stock_files(shop: DemoShop) -> list[Path]:
+    """Return the files that a shop imports. Raises NodeError if its main file is missing."""
+    main_file = _get_examples_dir() / shop.stock_file
+    if not main_file.is_file():
+        raise NodeError(f"The example stock {main_file} is missing: install coopnode again.")
+    extra_files = (
+        [] if shop.extra_stock_file is None else [REPO_ROOT.parent / "shared" / "data" / shop.extra_stock_file]
+    )
+    return [main_file, *(file for file in extra_files if file.is_file())]
+
+
+def _get_examples_dir() -> Path:
+    in_repo = REPO_ROOT / "examples" / "stocks"
+    return in_repo if in_repo.is_dir() else Path(sys.prefix) / "share" / "coopnode" / "examples" / "stocks"

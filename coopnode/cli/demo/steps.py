@@ -1,0 +1,345 @@
+"""The steps of the demo. Each step polls until its result is verified or it times out."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+from coopnode.cli import output
+from coopnode.cli.commands.init import create_node
+from coopnode.cli.commands.inventory_import import import_file
+from coopnode.cli.commands.search import format_listing_row
+from coopnode.cli.commands.shopping import print_plan
+from coopnode.cli.demo.processes import DemoFailedError, DemoNode
+from coopnode.cli.demo.shops import SHOPS, get_stock_files
+from coopnode.client import (
+    ApiClient,
+    CartEstimateRequest,
+    CartItemInput,
+    CheckoutRequest,
+    CustomerInput,
+    ListMatchRequest,
+    SellerOrderInput,
+)
+from coopnode.governance.labels import format_percent
+from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
+from coopnode.shopping.schemas import ListOfferSchema
+
+COOP_NAME = "Valley Traders"
+STEP_TIMEOUT_S = 60.0
+POLL_INTERVAL_S = 0.05
+MIN_VOTING_PERIOD_MS = 4_000
+"""Minimum voting period; extended on slow machines."""
+PROPOSAL_TITLE = "Which fee on our sales shall pay for the network?"
+FEE_BALLOTS_BP = (50, 80, 100, 30, 60)
+"""The five shops' ballots, in basis points."""
+SEARCH_QUERY = "tyre"
+SHOPPING_LIST = ("2 Fahrradschläuche", "M8x40 bolts x 60", "3 LED lamps E27", "carrot seeds")
+TRIP_START = "47.045,8.31"
+"""Coordinates where the trip starts."""
+CURATOR_SHOP, STOREFRONT_NAME, STOREFRONT_QUERIES = "bicycles", "Night Ride", ("city tyre", "LED lamp", "oat flakes")
+"""The shop that curates a storefront, the storefront's name, and searches for its products."""
+COMMISSION_BP = 800
+ENTRY_SHOP = "mill"
+"""The shop whose node is queried for other shops' products."""
+
+
+@dataclass(slots=True)
+class DemoScenario:
+    """Runs the demo on five nodes and records the duration of each step."""
+
+    path: Path
+    nodes: list[DemoNode] = field(default_factory=list)
+    timings: list[tuple[str, float]] = field(default_factory=list)
+    roots: dict[str, str] = field(default_factory=dict)
+    """Each member's state root, as reported by its own node."""
+
+    def run(self) -> None:
+        """Run all steps. Raises DemoFailedError if a check fails."""
+        started = time.monotonic()
+        self._start_nodes()
+        self._create_coop()
+        self._import_inventory()
+        self._wait_for_convergence()
+        self._search_catalog()
+        self._create_storefront()
+        self._plan_trip()
+        self._order_as_guest()
+        self._vote_on_fee()
+        self.timings.append(("together", time.monotonic() - started))
+
+    def stop(self) -> None:
+        """Stop all node processes."""
+        for node in self.nodes:
+            node.request_stop()
+        for node in self.nodes:
+            node.wait_until_stopped()
+
+    def check_alive(self) -> None:
+        """Raise DemoFailedError if a node has exited."""
+        for node in self.nodes:
+            node.check_alive()
+
+    # Steps
+
+    def _start_nodes(self) -> None:
+        with self._timed_step("five nodes started"):
+            for shop in SHOPS:
+                node = DemoNode(shop, self.path / shop.dir_name)
+                identity = create_node(node.data_dir, None, name=shop.name, port=0)
+                node.member = identity["member"]
+                self.nodes.append(node)
+                node.start()
+            self._wait_for_all_nodes("nodes started", lambda node: node.get_client() is not None)
+
+    def _create_coop(self) -> None:
+        with self._timed_step("co-op founded, four joined with one invitation"):
+            first, *others = self.nodes
+            first.call("coop.found", name=COOP_NAME, charter="fast")
+            invitation = first.call("coop.invite", uses=len(others))["invitation"]
+            for node in others:
+                node.call("coop.join", invitation=invitation)
+            member_ids = {node.member for node in self.nodes}
+            self._wait_for_all_nodes(
+                "rosters with all members", lambda node: set(self._get_state_roots(node)) == member_ids
+            )
+
+    def _import_inventory(self) -> None:
+        with self._timed_step("stocks imported"):
+            for node in self.nodes:
+                node.call("profile.set", profile=node.shop.profile)
+                for shipping_method, terms in node.shop.shipping_methods.items():
+                    node.call("delivery.set", way=shipping_method, said=terms)
+                for name, terms in node.shop.pickup_routes.items():
+                    node.call("tour.set", name=name, said=terms)
+                for file in get_stock_files(node.shop):
+                    client = node.get_client()
+                    if client is None:
+                        raise DemoFailedError(f"The node of '{node.shop.name}' does not answer.")
+                    report, _ = import_file(client, file, keep_going=True)
+                    if not report.imported:
+                        raise DemoFailedError(f"{file.name} gave no article.")
+                    skipped = f", {output.pluralize(report.bad, 'bad row')} left out" if report.bad else ""
+                    output.print_line(
+                        f"  {node.shop.name}: {output.pluralize(report.imported, 'article')} of {file.name}{skipped}"
+                    )
+
+    def _wait_for_convergence(self) -> None:
+        with self._timed_step("the same catalogue on all five nodes"):
+            self._wait_for_replication()
+            self._wait_for_all_nodes("nodes searchable", lambda node: node.call("status")["searchable"])
+        rows = [(node.shop.name, node.url, self.roots[node.member][:16]) for node in self.nodes]
+        output.print_table(("shop", "url", "state root, the same on all"), rows)
+
+    def _search_catalog(self) -> None:
+        entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
+        with self._timed_step("searched on a node that owns none of the goods"):
+            results = entry_node.get_required(f"/api/v1/listings?q={quote(SEARCH_QUERY)}&limit=5")
+            require_condition(
+                results["total"] > 0, f"a search for '{SEARCH_QUERY}' at {entry_node.shop.name} finds nothing"
+            )
+            for listing in results["listings"]:
+                own_listing = entry_node.get(f"/api/v1/listings/{entry_node.member}/{quote(listing['sku'], safe='')}")
+                require_condition(
+                    listing["member"] != entry_node.member and own_listing is None,
+                    f"{entry_node.shop.name} owns '{listing['title']}' itself",
+                )
+        output.print_line(
+            f"  '{SEARCH_QUERY}' asked at {entry_node.shop.name} ({entry_node.url}): "
+            f"{output.pluralize(results['total'], 'listing')}"
+        )
+        output.print_table(
+            ("title", ">price", ">stock", "said", "seller", "sku"),
+            [format_listing_row(listing) for listing in results["listings"]],
+        )
+
+    def _create_storefront(self) -> None:
+        """Let one shop show other shops' products for a commission."""
+        curator = next(node for node in self.nodes if node.shop.dir_name == CURATOR_SHOP)
+        entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
+        with self._timed_step("a storefront with goods of three owners"):
+            for node in self.nodes:
+                node.call("licence.grant", said={"commission_bp": COMMISSION_BP})
+            storefront = curator.call(
+                "storefront.set", name=STOREFRONT_NAME, text="All you need to come home after dark."
+            )["key"]
+            curator.call("section.set", front=storefront, name="On the road")
+            listings = [
+                curator.get_required(f"/api/v1/listings?q={quote(item)}&limit=1")["listings"][0]
+                for item in STOREFRONT_QUERIES
+            ]
+            section = {"front": storefront, "section": "On the road"}
+            self._wait_for_replication()
+            for item in listings:
+                curator.call("section.put", **section, member=item["member"], sku=item["sku"])
+            path = f"/api/v1/storefronts/{curator.member}/{storefront}"
+            self._wait_until(
+                "its goods on another node", [lambda: _count_storefront_items(entry_node.get(path)) == len(listings)]
+            )
+        sellers = ", ".join(item["member_name"] for item in listings)
+        output.print_line(
+            f"  {STOREFRONT_NAME}, kept by {curator.shop.name}, with goods of {sellers}: "
+            f"{curator.url}/shop/{storefront}"
+        )
+
+    def _plan_trip(self) -> None:
+        entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
+        with self._timed_step("a shopping list planned as a trip"):
+            plan = entry_node.call("list.plan", text="\n".join(SHOPPING_LIST), near=TRIP_START)["plans"][0]
+            require_condition(not plan["missing"], "something on the shopping list is missing")
+        output.print_line(
+            f"  {', '.join(SHOPPING_LIST)}: leave at {plan['leave'].replace('T', ' ')}, {plan['metres'] // 1_000} km"
+        )
+        print_plan(plan)
+
+    def _order_as_guest(self) -> None:
+        """Order the whole list as a guest, on a node that sells only part of it."""
+        entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
+        with self._timed_step("everything on the list ordered as a guest, in one basket"):
+            client = ApiClient(entry_node.url)
+            lines = client.match_shopping_list(ListMatchRequest(text="\n".join(SHOPPING_LIST), near=TRIP_START)).lines
+            best = [_pick_cheapest(product.offers[0] for product in line.things if product.will_do) for line in lines]
+            items = tuple(CartItemInput(member=item.member, sku=item.sku, packs=item.packs) for item in best)
+            parts = client.estimate_cart(CartEstimateRequest(items=items, near=TRIP_START)).parts
+            customer = CustomerInput(name="A guest", address="Mill Lane 9", city="Lower Valley")
+            checkout = client.check_out(
+                CheckoutRequest(orders=tuple(map(_build_order, parts)), person=customer, near=TRIP_START)
+            )
+            accepted = [partial(_is_accepted, client, checkout.link, item.thread) for item in checkout.orders]
+            self._wait_until("orders accepted", accepted)
+            orders = client.get_orders(checkout.link).orders
+        totals = ["" if item.total is None else item.total.text for item in orders]
+        rows = [(item.member_name, item.number, total) for item, total in zip(orders, totals, strict=True)]
+        output.print_table(("shop", "order", ">total"), rows)
+        output.print_line(f"  The guest follows them at {checkout.page}")
+
+    def _vote_on_fee(self) -> None:
+        with self._timed_step(
+            f"the fee decided by {len(FEE_BALLOTS_BP)} ballots, official and in force on all five nodes"
+        ):
+            effect = {"what": "number", "name": "fee_bp"}
+            proposal = self.nodes[-1].call(
+                "vote.propose",
+                title=PROPOSAL_TITLE,
+                method="number",
+                effect=effect,
+                window_ms=self._get_voting_period_ms(),
+            )
+            path = f"/api/v1/proposals/{proposal['id']}"
+            self._wait_for_all_nodes(
+                "nodes where the vote is open", lambda node: (node.get(path) or {}).get("state") == "open"
+            )
+            for node, fee_bp in zip(self.nodes, FEE_BALLOTS_BP, strict=True):
+                node.call("vote.cast", proposal=proposal["id"], choice=fee_bp)
+            self._wait_for_all_nodes(
+                "nodes where it is official", lambda node: node.get_required(path)["state"] == "enacted"
+            )
+        fees = [_get_fee(node) for node in self.nodes]
+        require_condition(len({(fee["text"], fee["page"]) for fee in fees}) == 1, "the nodes do not hold the same fee")
+        output.print_line(
+            f"  {PROPOSAL_TITLE} {', '.join(map(format_percent, FEE_BALLOTS_BP))}: the median is {fees[0]['text']}"
+        )
+        output.print_table(
+            ("asked at", ">fee", ">set on page"),
+            [(node.shop.name, fee["text"], str(fee["page"])) for node, fee in zip(self.nodes, fees, strict=True)],
+        )
+
+    # Helpers
+
+    def _wait_for_replication(self) -> None:
+        """Wait until every node has every member's published catalog."""
+        self._wait_for_all_nodes("catalogues published", self._has_published)
+        self.roots = {node.member: self._get_state_roots(node)[node.member] for node in self.nodes}
+        pairs = [(node, seller_id) for node in self.nodes for seller_id in self.roots]
+        self._wait_until("catalogues on all nodes", [partial(self._is_replicated, *pair) for pair in pairs])
+
+    def _get_state_roots(self, node: DemoNode) -> dict[str, str]:
+        """Return each member's state root at `node`, or "" if its catalog is incomplete there."""
+        response = node.get("/api/v1/members") or {"members": []}
+        return {member["member"]: member["state_root"] if member["complete"] else "" for member in response["members"]}
+
+    def _get_voting_period_ms(self) -> int:
+        slowest_s = max(elapsed_s for _, elapsed_s in self.timings)
+        return max(MIN_VOTING_PERIOD_MS, int(1_000 * slowest_s))
+
+    def _is_replicated(self, node: DemoNode, seller_id: str) -> bool:
+        return self._get_state_roots(node)[seller_id] == self.roots[seller_id]
+
+    def _has_published(self, node: DemoNode) -> bool:
+        return node.call("status")["waiting"] == 0 and bool(self._get_state_roots(node)[node.member])
+
+    @contextmanager
+    def _timed_step(self, name: str) -> Iterator[None]:
+        started = time.monotonic()
+        yield
+        elapsed_s = time.monotonic() - started
+        self.timings.append((name, elapsed_s))
+        output.print_line(f"{elapsed_s:6.2f} s  {name}")
+
+    def _wait_for_all_nodes(self, label: str, condition: Callable[[DemoNode], bool]) -> None:
+        self._wait_until(label, [partial(condition, node) for node in self.nodes])
+
+    def _wait_until(self, label: str, checks: Sequence[Callable[[], bool]]) -> None:
+        """Wait until each of `checks` has returned True once."""
+        deadline = time.monotonic() + STEP_TIMEOUT_S
+        pending = list(checks)
+        with output.show_progress(label, len(checks)) as progress_bar:
+            while True:
+                remaining = [condition for condition in pending if not condition()]
+                progress_bar.advance(len(pending) - len(remaining))
+                pending = remaining
+                if not pending:
+                    return
+                self.check_alive()
+                progress = f"{len(checks) - len(pending)} of {len(checks)}"
+                require_condition(
+                    time.monotonic() < deadline, f"{label}: {progress} after {STEP_TIMEOUT_S:.0f} seconds"
+                )
+                time.sleep(POLL_INTERVAL_S)
+
+
+def require_condition(condition: bool, message: str) -> None:
+    """Raise DemoFailedError with `message` unless the condition holds."""
+    if not condition:
+        raise DemoFailedError(f"The demo did not hold: {message}.")
+
+
+def _pick_cheapest(offers: Iterable[ListOfferSchema]) -> ListOfferSchema:
+    return min(offers, key=lambda offer: (offer.cost is None, 0 if offer.cost is None else offer.cost.minor))
+
+
+def _build_order(part: SellerCartSchema) -> SellerOrderInput:
+    """Build the order that accepts one seller's part of a cart estimate."""
+    require_condition(part.total is not None, f"{part.member_name} has nothing of what it lists")
+    assert part.total is not None
+    items = tuple(OrderItemInput(sku=line.sku, packs=line.packs) for line in part.lines if line.packs)
+    shipping_method = part.delivery[part.way].name
+    return SellerOrderInput(
+        member=part.member,
+        items=items,
+        most=MoneyInput(minor=part.total.minor, currency=part.total.currency),
+        way=shipping_method,
+    )
+
+
+def _count_storefront_items(storefront: dict[str, Any] | None) -> int:
+    """Count a storefront's products; 0 if the node does not have it yet."""
+    return sum(len(section["articles"]) for section in (storefront or {"sections": []})["sections"])
+
+
+def _is_accepted(client: ApiClient, access_token: str, thread_id: str) -> bool:
+    return (
+        next(order for order in client.get_orders(access_token).orders if order.thread == thread_id).status
+        == "accepted"
+    )
+
+
+def _get_fee(node: DemoNode) -> dict[str, Any]:
+    policy = node.call("coop.policy")["policy"]
+    return next(parameter for parameter in policy if parameter["name"] == "fee_bp")

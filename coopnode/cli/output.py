@@ -1,0 +1,316 @@
+"""Terminal output: lines, tables, JSON and progress.
+
+All text is sanitized: control and bidirectional override characters become U+FFFD. Tables are drawn on a terminal and
+printed as aligned, untruncated columns in a pipe.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+import unicodedata
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any, Protocol
+
+import click
+
+PROGRESS_LINE_INTERVAL_S = 5.0
+MAX_SYNC_LINES = 10
+"""Maximum number of syncing catalogs listed individually."""
+REPLACEMENT = "\N{REPLACEMENT CHARACTER}"
+# Overrides, embeddings and isolates reorder the surrounding text. Right-to-left letters and the joiners needed by emoji
+# and many scripts are allowed.
+_BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
+_UNSAFE_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
+
+
+def sanitize_text(text: str, *, multiline: bool = False) -> str:
+    """Make text safe for a terminal. Newlines and tabs become spaces unless `multiline` is set."""
+    if text.isascii() and text.isprintable():
+        return text
+    return "".join(_sanitize_char(char, multiline) for char in text)
+
+
+def _sanitize_char(char: str, multiline: bool) -> str:
+    if char in "\n\t":
+        return char if multiline else " "
+    return REPLACEMENT if char in _BIDI_CONTROLS or unicodedata.category(char) in _UNSAFE_CATEGORIES else char
+
+
+def print_line(text: str = "", *, multiline: bool = False) -> None:
+    """Print a sanitized line to standard output."""
+    click.echo(sanitize_text(text, multiline=multiline))
+
+
+def print_note(text: str) -> None:
+    """Print a sanitized line to standard error."""
+    click.echo(sanitize_text(text), err=True)
+
+
+def print_json(value: Any) -> None:
+    """Print JSON as plain ASCII, which is safe in a terminal."""
+    click.echo(json.dumps(value, indent=2).replace("\x7f", "\\u007f"))
+
+
+def print_table(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
+    """Print a table. Columns whose names start with '>' are right-aligned."""
+    cells = [[sanitize_text("" if cell is None else str(cell)) for cell in row] for row in rows]
+    if sys.stdout.isatty():
+        _print_rich_table(columns, cells)
+    else:
+        _print_plain_table(columns, cells)
+
+
+def _print_rich_table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
+    from rich import box
+    from rich.console import Console
+    from rich.table import Table
+    from rich.text import Text
+
+    rich_table = Table(box=box.SIMPLE_HEAD, pad_edge=False)
+    for name in columns:
+        rich_table.add_column(
+            Text(name.lstrip(">")), justify="right" if name.startswith(">") else "left", overflow="fold"
+        )
+    for row in rows:
+        rich_table.add_row(*(Text(cell) for cell in row))  # Text prevents square brackets from being parsed as markup
+    Console().print(rich_table)
+
+
+def _print_plain_table(columns: Sequence[str], rows: list[list[str]]) -> None:
+    from rich.cells import cell_len
+
+    names = [name.lstrip(">") for name in columns]
+    all_rows = [names, *rows]
+    widths = [max(cell_len(row[i]) for row in all_rows) for i in range(len(names))]
+    for row in all_rows:
+        padded = []
+        for name, cell, width in zip(columns, row, widths, strict=True):
+            gap = " " * (width - cell_len(cell))
+            padded.append(gap + cell if name.startswith(">") else cell + gap)
+        click.echo("  ".join(padded).rstrip())
+
+
+class ProgressCounter(Protocol):
+    """Receives incremental progress updates."""
+
+    def advance(self, count: int = 1) -> None:
+        """Record that `count` more items are done."""
+
+
+class _NullProgressCounter:
+    def advance(self, count: int = 1) -> None: ...
+
+
+class _RichProgressCounter:
+    def __init__(self, progress: Any, task: Any) -> None:
+        self._progress, self._task = progress, task
+
+    def advance(self, count: int = 1) -> None:
+        self._progress.advance(self._task, count)
+
+
+@contextmanager
+def show_progress(label: str, total: int | None) -> Iterator[ProgressCounter]:
+    """Show a progress bar if standard error is a terminal."""
+    if not sys.stderr.isatty():
+        yield _NullProgressCounter()
+        return
+    from rich.console import Console
+    from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
+
+    columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
+    with Progress(*columns, console=Console(stderr=True), transient=True) as display:
+        yield _RichProgressCounter(display, display.add_task(sanitize_text(label).replace("[", "("), total=total))
+
+
+class ProgressMonitor(Protocol):
+    """Receives progress updates for work whose total may change."""
+
+    def update(self, done: int, total: int, text: str) -> None:
+        """Report `done` of `total`, with a description."""
+
+
+class _LineProgressMonitor:
+    """Prints a line every few seconds, for logs and pipes."""
+
+    def __init__(self) -> None:
+        self._next_at = 0.0
+
+    def update(self, done: int, total: int, text: str) -> None:
+        if time.monotonic() >= self._next_at:
+            self._next_at = time.monotonic() + PROGRESS_LINE_INTERVAL_S
+            print_note(text)
+
+
+class _RichProgressMonitor:
+    """Updates a progress bar in place."""
+
+    def __init__(self, progress: Any, task: Any) -> None:
+        self._progress, self._task = progress, task
+
+    def update(self, done: int, total: int, text: str) -> None:
+        self._progress.update(
+            self._task, completed=done, total=total or None, text=sanitize_text(text).replace("[", "(")
+        )
+
+
+@contextmanager
+def monitor_progress(label: str) -> Iterator[ProgressMonitor]:
+    """Show a progress bar on a terminal, or periodic lines on standard error otherwise."""
+    if not sys.stderr.isatty():
+        yield _LineProgressMonitor()
+        return
+    from rich.console import Console
+    from rich.progress import BarColumn, Progress, TextColumn
+
+    columns = (TextColumn("{task.description}"), BarColumn(), TextColumn("{task.fields[text]}"))
+    with Progress(*columns, console=Console(stderr=True), transient=True) as display:
+        yield _RichProgressMonitor(display, display.add_task(label, total=None, text=""))
+
+
+def format_sync_progress(done: int, total: int, status: dict[str, Any]) -> str:
+    """Describe the overall sync progress."""
+    if not status["fetching"]:
+        return f"{status['answered']} of {pluralize(status['asked'], 'node')} have told what they know."
+    totals = status["totals"]
+    return (
+        f"{pluralize(totals['streams'], 'catalogue')}: "
+        f"{_format_transfer(done, total, status['bytes_in'], None, totals)}"
+    )
+
+
+def print_sync_status(response: dict[str, Any]) -> None:
+    """Print a line for each syncing catalog, and a total."""
+    rows = response.get("fetching", [])
+    for entry in rows[:MAX_SYNC_LINES]:
+        name = f"{entry['name']} ({entry['member'][:12]})"
+        if entry["under_way"]:
+            print_line(
+                f"Fetching {name}: "
+                f"{_format_transfer(entry['done'], entry['records'], entry['bytes_in'], entry['peers'], entry)}"
+            )
+        else:
+            print_line(f"Waiting to fetch {name}: {pluralize(entry['missing'], 'record')} missing.")
+    if len(rows) > MAX_SYNC_LINES:
+        print_line(f"And {pluralize(len(rows) - MAX_SYNC_LINES, 'more catalogue')}.")
+    if len(rows) > 1:
+        totals = response["totals"]
+        done = max(0, totals["records"] - totals["missing"])
+        print_line(
+            f"All {len(rows)} catalogues: {_format_transfer(done, totals['records'], totals['bytes_in'], None, totals)}"
+        )
+
+
+def _format_transfer(done: int, total: int, bytes_in: int, peers: int | None, stats: dict[str, Any]) -> str:
+    parts = [
+        f"{done:,} of {pluralize(total, 'record')}",
+        format_size(bytes_in) + ("" if peers is None else f" from {pluralize(peers, 'peer')}"),
+    ]
+    if stats["rate"]:
+        parts.append(f"{stats['rate']:,} records/s")
+    if stats["remaining_s"] is not None:
+        parts.append(f"{format_age(stats['remaining_s'])} left")
+    return ", ".join(parts) + "."
+
+
+def print_faults(response: dict[str, Any]) -> None:
+    """Print the members whose signed data is inconsistent."""
+    for fault in response.get("faults", []):
+        print_line(
+            f"{fault['name']} ({fault['member'][:12]}) has signed what contradicts itself: {fault['why']}. "
+            "Its records are shown all the same; only that member can mend it, by publishing again."
+        )
+
+
+def format_size(size_bytes: int) -> str:
+    """Format a byte count: "12 B", "3.4 kB", "56.7 MB"."""
+    amount = float(size_bytes)
+    for unit in ("B", "kB", "MB"):
+        if amount < 1_000:
+            return f"{size_bytes} B" if unit == "B" else f"{amount:.1f} {unit}"
+        amount /= 1_000
+    return f"{amount:.1f} GB"
+
+
+def format_age(seconds: int | None) -> str:
+    """Format an age in seconds: "4 min"."""
+    if seconds is None:
+        return ""
+    for unit_s, unit in ((86_400, "d"), (3_600, "h"), (60, "min")):
+        if seconds >= unit_s:
+            return f"{seconds // unit_s} {unit}"
+    return f"{seconds} s"
+
+
+def format_time(time_ms: int) -> str:
+    """Format a timestamp in local time. Tolerates out-of-range values from other nodes."""
+    from datetime import UTC, datetime
+
+    try:
+        return datetime.fromtimestamp(time_ms / 1000, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
+    except (OverflowError, ValueError, OSError):
+        return "far away"
+
+
+def pluralize(count: int, singular: str, plural: str | None = None) -> str:
+    """Format a count with its noun: "1 member", "2 members"."""
+    return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
+
+
+def format_stock(stock: dict[str, Any] | None) -> str:
+    """Format a stock level: "12", "in stock", "out of stock", or "" if unknown."""
+    if stock is None:
+        return ""
+    if stock["quantity"] is not None:
+        return str(stock["quantity"])
+    return {True: "in stock", False: "out of stock", None: ""}[stock["available"]]
+
+
+def print_published(response: dict[str, Any], message: str, *, as_json: bool) -> None:
+    """Print the result of a change to published data, followed by the publishing status."""
+    if as_json:
+        print_json(response)
+        return
+    print_line(message)
+    print_publishing_status(response)
+
+
+def print_publishing_status(response: dict[str, Any]) -> None:
+    """Print to standard error whether changes are waiting to be published, and why."""
+    if response["publishing"] == "ready" and not response["waiting"]:
+        return
+    reason = f": {response['why']}." if response["why"] else "."
+    if response["waiting"]:
+        print_note(f"{pluralize(response['waiting'], 'record')} still to be published{reason}")
+    elif response["publishing"] != "ready":
+        print_note(f"Publishing is {response['publishing']}{reason}")
+    if response["publishing"] == "halted" and response["why"].startswith("another node"):
+        print_note(
+            "Two nodes have your keys. Stop the one that shall not go on, then say `coopnode takeover` to the other."
+        )
+
+
+def print_alerts(alerts: Iterable[dict[str, Any]]) -> None:
+    """Print alerts prominently."""
+    for alert in alerts:
+        click.secho(sanitize_text(f"!!! {alert['text']}"), fg="red", bold=True)
+        print_line()
+
+
+def print_members(rows: Iterable[dict[str, Any]]) -> None:
+    """Print the members and the sync state of their catalogs."""
+    table_rows = [
+        (
+            member["name"],
+            member["member"][:12],
+            member["listings"],
+            "yes" if member["complete"] else "no",
+            format_age(member["age_s"]),
+        )
+        for member in rows
+    ]
+    if table_rows:
+        print_table(("member", "id", ">listings", "complete", "said"), table_rows)

@@ -1,0 +1,171 @@
+"""RPC client for the local node: the control socket if it runs, otherwise the data directory.
+
+The data directory lock guarantees that the two are never used together. A runtime file left by a crash is detected
+because its socket refuses connections.
+"""
+
+from __future__ import annotations
+
+import socket
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Protocol
+
+import msgspec
+
+from coopnode.common.data_dir import DataDirectory, RuntimeInfo, read_runtime_info
+from coopnode.common.errors import NodeError
+from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name, get_result_type
+from coopnode.common.schemas import Json
+
+LOCK_TIMEOUT_S = 3.0
+"""How long to wait for a data directory locked by another process."""
+_CONNECT_TIMEOUT_S = 5.0
+_RESPONSE_TIMEOUT_S = 60.0
+_LONG_RUNNING_OPERATIONS = frozenset(
+    {
+        *(
+            "import.rows",
+            "import.recognise",
+            "import.compare",
+            "import.finish",
+            "stock.export",
+            "feed.run",
+            "feed.accept",
+            "feed.sold",
+        ),
+        *("backup.copy", "coop.join", "list.plan", "minutes.read", "minutes.verify"),
+    }
+)
+"""Operations that have no timeout."""
+
+
+class RpcClient(Protocol):
+    """Calls operations of the local node by name."""
+
+    @property
+    def is_running(self) -> bool:
+        """Whether calls go to a running node instead of directly to its data directory."""
+
+    def call(self, name: str, /, **arguments: Any) -> Json:
+        """Call an operation and return its result. Raises NodeError or StoreError."""
+
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation and return its result. Raises NodeError or StorageError."""
+
+    def close(self) -> None:
+        """Release the connection or the data directory."""
+
+
+def connect(data_dir: DataDirectory, get_passphrase: Callable[[], str | None]) -> RpcClient:
+    """Return a client for the node. `get_passphrase` is called only if the node is not running."""
+    data_dir.check_exists()
+    client = SocketRpcClient.find(data_dir)
+    if client is not None:
+        return client
+    client = _wait_for_lock(data_dir)
+    if client is not None:
+        return client
+    from coopnode.cli.rpc_local import LocalRpcClient
+
+    return LocalRpcClient(data_dir, get_passphrase())
+
+
+def _wait_for_lock(data_dir: DataDirectory) -> SocketRpcClient | None:
+    """Wait until the data directory is unlocked or its node responds. Raises NodeError on timeout."""
+    deadline = time.monotonic() + LOCK_TIMEOUT_S
+    while True:
+        try:
+            data_dir.lock().release()
+        except NodeError as error:
+            if not isinstance(error.__cause__, BlockingIOError) or time.monotonic() > deadline:
+                raise
+        else:
+            return None
+        time.sleep(0.05)
+        client = SocketRpcClient.find(data_dir)
+        if client is not None:
+            return client
+
+
+class SocketRpcClient:
+    """Client for a running node's control socket."""
+
+    is_running = True
+
+    def __init__(self, runtime_info: RuntimeInfo) -> None:
+        self.runtime_info = runtime_info
+
+    @classmethod
+    def find(cls, data_dir: DataDirectory) -> SocketRpcClient | None:
+        """Return a client for the running node, or None if it is not running."""
+        runtime_info = read_runtime_info(data_dir)
+        if runtime_info is None:
+            return None
+        try:
+            _open_socket(runtime_info.socket, _CONNECT_TIMEOUT_S).close()
+        except PermissionError as error:
+            raise NodeError(f"The node in {data_dir.path} belongs to another user of this machine.") from error
+        except OSError:
+            return None
+        return cls(runtime_info)
+
+    def call(self, name: str, /, **arguments: Any) -> Json:
+        """Call an operation over the socket."""
+        import msgpack
+
+        timeout_s = None if name in _LONG_RUNNING_OPERATIONS else _RESPONSE_TIMEOUT_S
+        status, data = self._post(name, msgpack.packb(arguments, use_bin_type=True), timeout_s)
+        try:
+            response: Json = msgpack.unpackb(data, raw=False)
+        except ValueError as error:
+            raise NodeError("The node made a mistake. Its log says more.") from error
+        if status != 200:
+            raise NodeError(
+                str(response.get("error", "The node refused.")), problem=str(response.get("problem", "error"))
+            )
+        return response
+
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation over the socket."""
+        timeout_s = None if request.is_long_running else _RESPONSE_TIMEOUT_S
+        status, data = self._post(get_operation_name(type(request)), msgspec.msgpack.encode(request), timeout_s)
+        try:
+            if status != 200:
+                failure = msgspec.msgpack.decode(data, type=dict[str, str])
+                raise NodeError(failure["error"], problem=failure["problem"])
+            result: ResultT = msgspec.msgpack.decode(data, type=get_result_type(type(request)))
+        except msgspec.DecodeError as error:
+            raise NodeError("The node sent an invalid response. See its log for details.") from error
+        return result
+
+    def close(self) -> None:
+        """Do nothing; each call uses its own connection."""
+
+    def _post(self, name: str, body: bytes, timeout_s: float | None) -> tuple[int, bytes]:
+        from http.client import HTTPConnection, HTTPException
+
+        connection = HTTPConnection("localhost")
+        try:
+            connection.sock = _open_socket(self.runtime_info.socket, timeout_s)
+            connection.request("POST", f"/op/{name}", body, {"Content-Type": "application/msgpack"})
+            response = connection.getresponse()
+            return response.status, response.read()
+        except TimeoutError as error:
+            raise NodeError("The node does not answer. It may be very busy: try again, or see its log.") from error
+        except (OSError, HTTPException) as error:
+            raise NodeError("The node stopped before it answered. Start it again: `coopnode run`.") from error
+        finally:
+            connection.close()
+
+
+def _open_socket(path: Path, timeout_s: float | None) -> socket.socket:
+    sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    sock.settimeout(timeout_s)
+    try:
+        sock.connect(str(path))
+    except BaseException:
+        sock.close()
+        raise
+    return sock

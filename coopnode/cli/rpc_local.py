@@ -1,0 +1,109 @@
+"""RPC client that opens the data directory directly when no node is running.
+
+It runs the same operations as a node but contacts peers only to redeem an invitation. Published changes are announced
+when the node next starts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.cli import output
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.common.errors import NodeError
+from coopnode.common.rpc import ResultT, RpcRequest
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext, open_context
+from coopnode.core.rpc import require_operation
+from coopnode.governance.members import keys
+from coopnode.inventory import feeds
+from coopnode.node import registry, upgrade
+from coopnode.p2p.join import fetch_chain, join_coop
+from coopnode.storage import Transaction
+
+_NOT_RUNNING_MESSAGE = "No node is running in {folder}. Start it with `coopnode run`."
+
+_ONLINE_OPERATIONS = frozenset(
+    {"list.match", "list.plan", "login", "notify", "peers", "restart", "stock.known", "stop", "sync.begin", "sync.show"}
+)
+"""Operations that require a running node."""
+
+
+class LocalRpcClient:
+    """Runs operations in this process on a locked data directory."""
+
+    is_running = False
+
+    def __init__(self, data_dir: DataDirectory, passphrase: str | None) -> None:
+        upgrade_notice = upgrade.backup_before_upgrade(data_dir, passphrase, Environment())
+        self._context, self._lock = open_context(data_dir, Environment(), passphrase)
+        if upgrade_notice:
+            output.print_note(upgrade_notice)
+        try:
+            # As at node startup: publish pending changes now if no peer needs to be consulted.
+            self._context.mark_announced(self._context.write(self._context.process_pending))
+        except BaseException:
+            self.close()
+            raise
+
+    @property
+    def context(self) -> NodeContext:
+        """The node context, for commands that go on to run the node."""
+        return self._context
+
+    def call(self, name: str, /, **arguments: Any) -> Json:
+        """Run an operation in a single transaction."""
+        if name == "search":
+            return self._search(**arguments)
+        if name == "coop.join":
+            return asyncio.run(
+                join_coop(self._context, arguments["invitation"], associate=arguments.get("associate", False))
+            )
+        if name == "key.regain":
+            coop_name = asyncio.run(fetch_chain(self._context, arguments.pop("invitation")))
+            return self._context.write(keys.recover_keys, self._context, member_names=coop_name, **arguments)
+        if name in _ONLINE_OPERATIONS | set(feeds.RUNNING_NODE_OPERATIONS):
+            raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
+        operation = require_operation(name)
+        if operation.is_read_only:
+            return self._context.database.read(operation.run, self._context, **arguments)[0]
+        result, post_commit = self._context.write(operation.run, self._context, **arguments)
+        # Update the high-water mark with every stored head, or the next start would assume a restored backup.
+        self._context.mark_announced(post_commit)
+        return result
+
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation in a single transaction. Raises NodeError if it needs a running node."""
+        operation = registry.OPERATIONS.get(type(request))
+        if operation is None:
+            raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
+        result: ResultT
+        if operation.is_read_only:
+            result, _ = self._context.database.read(operation.run, self._context, request)
+        else:
+            result, post_commit = self._context.write(operation.run, self._context, request)
+            # Update the high-water mark with every stored head, or the next start would assume a restored backup.
+            self._context.mark_announced(post_commit)
+        return result
+
+    def close(self) -> None:
+        """Close the database and release the lock."""
+        self._context.database.close()
+        self._lock.release()
+
+    def _search(self, text: str, limit: int = 20, offset: int = 0) -> Json:
+        indexer = SearchIndexer(self._context.data_dir.index, self._context.database)
+        try:
+            indexer.catch_up_sync()
+            hits = indexer.search(text, limit, offset)
+        finally:
+            indexer.index.close()
+
+        def load_results(tx: Transaction) -> Json:
+            return CatalogReader(tx, self._context).build_search_page(hits, limit, offset)
+
+        return self._context.database.read(load_results)

@@ -1,0 +1,130 @@
+"""Blocking HTTP transport for the API client.
+
+GET responses are cached and revalidated by ETag. For concurrent requests, use one client per thread.
+"""
+
+from __future__ import annotations
+
+import http.client
+import re
+import urllib.error
+import urllib.request
+import zlib
+from collections import OrderedDict
+from collections.abc import Iterator
+from contextlib import closing
+from urllib.parse import quote, urlencode, urljoin
+
+import msgspec
+
+from coopnode.common.errors import NodeError
+from coopnode.common.schemas import ApiRequest
+from coopnode.web.api.endpoints import ApiEndpoint, ResponseT
+from coopnode.web.api.openapi import ProblemDetails
+
+MAX_CACHED_RESPONSES = 100
+_NEXT_LINK = re.compile(r'<([^>]*)>; rel="next"')
+CONNECTION_ERRORS = (OSError, http.client.HTTPException)
+"""Exceptions that indicate a failed connection."""
+
+
+class HttpTransport:
+    """Sends API requests to one node."""
+
+    def __init__(self, url: str, timeout_s: float) -> None:
+        self.url = url.rstrip("/")
+        self._timeout_s = timeout_s
+        self._cache: OrderedDict[str, tuple[str, bytes, str]] = OrderedDict()
+
+    def get(self, endpoint: ApiEndpoint[ResponseT], params: ApiRequest | None = None, **path_params: str) -> ResponseT:
+        """Send a GET request and return the decoded response. Raises NodeError on failure."""
+        return next(self.iter_pages(endpoint, params, **path_params))
+
+    def post(self, endpoint: ApiEndpoint[ResponseT], payload: ApiRequest, **path_params: str) -> ResponseT:
+        """Send a POST request with a JSON body and return the decoded response. Raises NodeError on failure."""
+        assert endpoint.response_type is not None, f"{endpoint.name} answers with bytes"
+        headers = {"Content-Type": "application/json"}
+        with closing(
+            self._open(self.build_url(endpoint, None, **path_params), headers, msgspec.json.encode(payload))
+        ) as response:
+            body = response.read()
+            if response.headers["Content-Encoding"] == "gzip":
+                body = zlib.decompress(body, wbits=31)
+        return msgspec.json.decode(body, type=endpoint.response_type)
+
+    def iter_pages(
+        self, endpoint: ApiEndpoint[ResponseT], params: ApiRequest | None = None, **path_params: str
+    ) -> Iterator[ResponseT]:
+        """Yield every page of a paginated response."""
+        assert endpoint.response_type is not None, f"{endpoint.name} answers with bytes"
+        url = self.build_url(endpoint, params, **path_params)
+        while url:
+            body, link = self._fetch_cached(url)
+            yield msgspec.json.decode(body, type=endpoint.response_type)
+            next_link = _NEXT_LINK.search(link)
+            url = urljoin(url, next_link[1]) if next_link else ""
+
+    def build_url(self, endpoint: ApiEndpoint[ResponseT], params: ApiRequest | None = None, **path_params: str) -> str:
+        """Return the URL of a request, omitting parameters that have their default value."""
+        values = {} if params is None else msgspec.structs.asdict(params)
+        defaults = {} if params is None else {field.name: field.default for field in msgspec.structs.fields(params)}
+        query = {name: value for name, value in values.items() if value != defaults[name]}
+        if path_params.get("sku") in (".", ".."):
+            query["sku"] = path_params.pop("sku")  # dot segments cannot appear in a URL path
+            path_params["sku"] = ""
+        path = endpoint.openapi_path.format(**{name: quote(value, safe="") for name, value in path_params.items()})
+        return f"{self.url}{path}" + (f"?{urlencode(query)}" if query else "")
+
+    def iter_lines(self, url: str, **headers: str) -> Iterator[bytes]:
+        """Yield the lines of a streamed response. An incomplete last line is dropped."""
+        with closing(self._open(url, headers)) as response:
+            decompress = (
+                zlib.decompressobj(wbits=31).decompress if response.headers["Content-Encoding"] == "gzip" else bytes
+            )
+            buffer = b""
+            while chunk := response.read1(65_536):
+                *lines, buffer = (buffer + decompress(chunk)).split(b"\n")
+                yield from lines
+
+    def _fetch_cached(self, url: str) -> tuple[bytes, str]:
+        """Return the response body and Link header, from the cache if not modified."""
+        etag, body, link = self._cache.pop(url, ("", b"", ""))
+        with closing(self._open(url, {"If-None-Match": etag} if etag else {})) as response:
+            if response.status != http.client.NOT_MODIFIED:
+                etag, body, link = response.headers["ETag"] or "", response.read(), response.headers["Link"] or ""
+                if response.headers["Content-Encoding"] == "gzip":
+                    body = zlib.decompress(body, wbits=31)
+        if etag:
+            self._cache[url] = etag, body, link
+            if len(self._cache) > MAX_CACHED_RESPONSES:
+                self._cache.popitem(last=False)
+        return body, link
+
+    def _open(self, url: str, headers: dict[str, str], body: bytes | None = None) -> http.client.HTTPResponse:
+        """Send a request. Raises NodeError on an error response or a connection failure."""
+        if not url.startswith(("http://", "https://")):
+            raise NodeError(f"A node's address begins with http:// or https://, not '{url}'.", problem="bad_input")
+        request = urllib.request.Request(url, body, {"Accept-Encoding": "gzip", **headers})  # noqa: S310 - - scheme checked above
+        try:
+            response = urllib.request.urlopen(request, timeout=self._timeout_s)  # noqa: S310
+        except urllib.error.HTTPError as error:
+            if error.code == http.client.NOT_MODIFIED:
+                return error  # type: ignore[return-value]  # HTTPError has the response interface
+            raise _parse_error(error) from None
+        except CONNECTION_ERRORS as error:
+            raise NodeError(f"No node answers at {self.url}: {error}.", status=503, problem="unreachable") from error
+        assert isinstance(response, http.client.HTTPResponse)
+        return response
+
+
+def _parse_error(error: urllib.error.HTTPError) -> NodeError:
+    """Convert an HTTP error response to a NodeError."""
+    with error:
+        body = error.read()
+        if error.headers["Content-Encoding"] == "gzip":
+            body = zlib.decompress(body, wbits=31)
+    try:
+        problem = msgspec.json.decode(body, type=ProblemDetails)
+    except msgspec.DecodeError:
+        return NodeError(f"This is no node: it answers with status {error.code}.", status=error.code, problem="no_node")
+    return NodeError(problem.detail, status=error.code, problem=problem.type.rpartition(":")[2])

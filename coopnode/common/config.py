@@ -1,0 +1,424 @@
+"""Node settings: a TOML file in the data directory, with defaults and environment overrides.
+
+Unknown keys and wrong types are errors.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import tomllib
+from dataclasses import dataclass, field, fields, replace
+from difflib import get_close_matches
+from ipaddress import IPv4Network, IPv6Network, ip_network
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from coopnode.common.data_dir import write_durably
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import LANGUAGES
+from coopnode.common.logging import LOG_FORMATS, LOG_LEVELS
+from coopnode.common.replica_config import parse_region
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_INT, MAX_NAME_BYTES
+
+MAX_PRIVILEGED_PORT = 1023
+ENV_PREFIX = "COOPNODE_"
+MAX_REQUESTS_PER_MINUTE = 1_000_000
+MAX_WORKERS = 64
+MAX_GUESTS_PER_HOUR = 100_000
+MAX_GUEST_DAYS = 3_650
+_SELLERS_URL_PATTERN = re.compile(r"https?://\*\.[a-z0-9.-]+(?::[0-9]{1,5})?")
+_SMART_QUOTES = ("\u201c", "\u201d", "\u201e", "\u2018", "\u2019", "\u00ab")
+"""Typographic quotes that word processors substitute for straight ones."""
+LIST_SEPARATOR = ";"
+"""Separates list items in environment variables. Names and regions may contain commas."""
+
+SECRET_SETTINGS = frozenset({"smtp_password", "store"})
+"""Settings whose values never appear in messages."""
+
+
+@dataclass(frozen=True, slots=True)
+class NodeConfig:
+    """All node settings. A test checks that each one is documented."""
+
+    name: str = "A member"
+    """Public name of the business."""
+    host: str = "127.0.0.1"
+    """Address to listen on."""
+    port: int = 8420
+    """Port to listen on; 0 picks a free one."""
+    public_url: str = ""
+    """Public URL of this node, if it differs from host and port, for example behind a proxy."""
+    discovery: bool = True
+    """Discover other members on the local network (zeroconf)."""
+    currency: str = "EUR"
+    """Currency for prices that do not specify one."""
+    replica: str = "full"
+    """How much of other members' catalogs to store: "full", "scoped" (see below) or "light" (none)."""
+    replica_members: tuple[str, ...] = ()
+    """Replicate these members, given by name or member ID prefix."""
+    replica_regions: tuple[str, ...] = ()
+    """Replicate members in these countries or around these coordinates."""
+    replica_collections: tuple[str, ...] = ()
+    """Replicate only these collections."""
+    replica_max_records: int = 0
+    """Skip catalogs with more records than this; 0 for no limit."""
+    webhook_url: str = ""
+    """Webhook for notifications about open polls and orders."""
+    email: str = ""
+    """The operator's email address, also used as the sender of emails to buyers."""
+    smtp_server: str = ""
+    """SMTP server, as host or host:port."""
+    smtp_user: str = ""
+    """SMTP user name."""
+    smtp_password: str = field(default="", repr=False)
+    """SMTP password. Never logged or displayed."""
+    language: str = "en"
+    """Language of notifications to the operator."""
+    route_server: str = ""
+    """URL of an OSRM-compatible routing server for trip planning."""
+    store: str = field(default="", repr=False)
+    """PostgreSQL URL ("postgresql://..."). If empty, SQLite in the data directory is used."""
+    workers: int = 0
+    """Number of additional worker processes that serve buyers."""
+    pictures: bool = True
+    """Fetch and display product images."""
+    most_pictures_mb: int = 256
+    """Disk quota for other members' images; 0 disables the cache."""
+    most_own_pictures_mb: int = 0
+    """Disk quota for this member's images; 0 for no limit."""
+    requests_a_minute: int = 3_000
+    """Rate limit per client; 0 for no limit."""
+    trusted_proxies: tuple[str, ...] = ()
+    """Addresses or networks of remote proxies whose forwarding headers are trusted."""
+    accept_orders: bool = True
+    """Accept orders automatically when all items are in stock."""
+    guests_an_hour: int = 60
+    """Maximum guest checkouts per hour; 0 disables guest checkout."""
+    guest_days: int = 30
+    """Days after completion until a guest's order is deleted."""
+    most_listings: int = 0
+    """Maximum number of this member's listings; 0 for the co-op's limit."""
+    most_disk_mb: int = 0
+    """Disk usage at which the node stops accepting data; 0 for no limit."""
+
+    sellers_url: str = ""
+    """Wildcard URL for hosted sellers, such as "https://*.shops.example". If empty, they are served under /at/."""
+    hosted_by: str = ""
+    """URL of the node that hosts this one, if it cannot be derived from `public_url`."""
+    metrics_to: tuple[str, ...] = ()
+    """Addresses or networks, besides localhost, that may read the metrics."""
+    log_format: str = "text"
+    """Log format: "text" or "json"."""
+    log_level: str = "info"
+    """Minimum log level: "debug", "info", "warning" or "error"."""
+
+    @property
+    def hosting_url(self) -> str:
+        """URL of the node that proxies requests to this one, or "" if it is reached directly.
+
+        Peers connect by host and port only, so a path in `public_url` implies a hosting node.
+        """
+        if self.hosted_by:
+            return self.hosted_by
+        parts = urlsplit(self.public_url)
+        return f"{parts.scheme}://{parts.netloc}" if parts.path.strip("/") else ""
+
+
+def load_config(path: Path) -> NodeConfig:
+    """Load and validate the settings. Raises NodeError naming the invalid setting."""
+    config = _merge_sources(path)
+    _validate_config(path, config)
+    # URLs copied from a browser end in a slash, which peers would reject.
+    return replace(config, public_url=config.public_url.rstrip("/"))
+
+
+def _describe_source(path: Path, name: str) -> str:
+    """Name the environment variable or file entry that a setting comes from."""
+    variable = ENV_PREFIX + name.upper()
+    return variable if variable in os.environ else f"'{name}' in {path}"
+
+
+def _merge_sources(path: Path) -> NodeConfig:
+    """Merge the file and the environment, and check the types."""
+    values = _read_toml(path)
+    types = {item.name: type(getattr(NodeConfig(), item.name)) for item in fields(NodeConfig)}
+    _check_environment(types)
+    for name, expected_type in types.items():
+        text = os.environ.get(ENV_PREFIX + name.upper())
+        if text is not None:
+            values[name] = _parse_env_value(name, expected_type, text)
+    for name, value in values.items():
+        if name not in types:
+            suggestions = get_close_matches(name.lower(), types, 1)
+            hint = f"Did you mean '{suggestions[0]}'?" if suggestions else f"The settings are: {', '.join(types)}."
+            raise NodeError(f"{_describe_source(path, name)} is not a setting. {hint}")
+        if _has_oversized_int(value):
+            raise NodeError(f"{_describe_source(path, name)} is far too large.")
+        if types[name] is tuple and type(value) is list and all(type(item) is str for item in value):
+            values[name] = tuple(value)
+        elif type(value) is not types[name]:
+            actual = "" if name in SECRET_SETTINGS else f", not {value!r}"
+            raise NodeError(f"{_describe_source(path, name)} must be {_TYPE_DESCRIPTIONS[types[name]]}{actual}.")
+    config = replace(NodeConfig(), **values)
+    return replace(config, public_url=config.public_url.strip())
+
+
+def _has_oversized_int(value: Any) -> bool:
+    """Return whether a value contains an integer beyond TOML's 64 bits, which may be too long to print."""
+    if isinstance(value, (list, dict)):
+        return any(map(_has_oversized_int, value.values() if isinstance(value, dict) else value))
+    return isinstance(value, int) and value.bit_length() > 64
+
+
+def _validate_config(path: Path, config: NodeConfig) -> None:
+    """Raise NodeError if a value is invalid."""
+    try:
+        validation.text(1, MAX_NAME_BYTES)(config.name, "name")
+    except ProtocolError as rejection:
+        raise NodeError(f"The settings in {path} cannot be used: {rejection.detail}.") from rejection
+    if not config.host.strip():
+        raise NodeError(
+            f"{_describe_source(path, 'host')} must not be empty: 127.0.0.1 is reached from this machine only, "
+            "0.0.0.0 from everywhere."
+        )
+    if not 0 <= config.port <= 65535:
+        raise NodeError(f"{_describe_source(path, 'port')} must be from 0 to 65535, not {config.port}.")
+    _validate_replica(path, config)
+    if not 0 <= config.workers <= MAX_WORKERS:
+        raise NodeError(f"{_describe_source(path, 'workers')} must be from 0 to {MAX_WORKERS}, not {config.workers}.")
+    if not 0 <= config.requests_a_minute <= MAX_REQUESTS_PER_MINUTE:
+        raise NodeError(
+            f"{_describe_source(path, 'requests_a_minute')} must be from 1 to {MAX_REQUESTS_PER_MINUTE}, or 0 "
+            "for no limit, "
+            f"not {config.requests_a_minute}."
+        )
+    try:
+        parse_networks(config.trusted_proxies)
+    except ValueError as error:
+        raise NodeError(f"{_describe_source(path, 'trusted_proxies')} cannot be used: {error}.") from error
+    if not 0 <= config.guests_an_hour <= MAX_GUESTS_PER_HOUR:
+        raise NodeError(
+            f"{_describe_source(path, 'guests_an_hour')} must be from 0 to {MAX_GUESTS_PER_HOUR}, not "
+            f"{config.guests_an_hour}."
+        )
+    if not 1 <= config.guest_days <= MAX_GUEST_DAYS:
+        raise NodeError(
+            f"{_describe_source(path, 'guest_days')} must be from 1 to {MAX_GUEST_DAYS}, not {config.guest_days}."
+        )
+    if config.language not in LANGUAGES:
+        raise NodeError(
+            f"{_describe_source(path, 'language')} must be one of {', '.join(LANGUAGES)}, not {config.language!r}."
+        )
+    if config.email and not is_email_address(config.email):
+        raise NodeError(
+            f"{_describe_source(path, 'email')} must be an address such as shop@example.org, not {config.email!r}."
+        )
+    if config.smtp_server and not config.email:
+        raise NodeError(f"{_describe_source(path, 'smtp_server')} needs your address beside it, in 'email'.")
+    for name in ("most_listings", "most_disk_mb", "most_pictures_mb", "most_own_pictures_mb"):
+        if getattr(config, name) < 0:
+            raise NodeError(f"{_describe_source(path, name)} must be 0 or more, not {getattr(config, name)}.")
+    _validate_monitoring(path, config)
+    if config.sellers_url and not _SELLERS_URL_PATTERN.fullmatch(config.sellers_url):
+        raise NodeError(
+            f"{_describe_source(path, 'sellers_url')} must look like https://*.shops.example, not "
+            f"{config.sellers_url!r}."
+        )
+    if config.store and not config.store.startswith(("postgresql://", "postgres://")):
+        raise NodeError(
+            f"{_describe_source(path, 'store')} must begin with postgresql://, or be empty for a file in the "
+            "data folder."
+        )
+    for name in ("public_url", "webhook_url", "route_server", "hosted_by"):
+        url = getattr(config, name)
+        if url and not url.startswith(("http://", "https://")):
+            raise NodeError(f"{_describe_source(path, name)} must begin with http:// or https://, not {url!r}.")
+    if config.public_url and not _is_dialable_url(config.public_url):
+        raise NodeError(
+            f"{_describe_source(path, 'public_url')} must be a host and perhaps a port (80, 443 or above 1023), "
+            "such as "
+            f"https://shop.example, not {config.public_url!r}."
+        )
+
+
+def _read_toml(path: Path) -> dict[str, Any]:
+    """Parse the file, or return {} if it is missing. Raises NodeError with the offending line."""
+    try:
+        data = path.read_bytes()
+    except FileNotFoundError:
+        return {}
+    except OSError as error:
+        raise NodeError(f"The settings in {path} cannot be read: {error.strerror}.") from error
+    lines = data.split(b"\n")
+    try:
+        return tomllib.loads(data.decode("utf-8-sig").replace("\r\n", "\n"))
+    except UnicodeDecodeError as error:
+        line = data[: error.start].count(b"\n") + 1
+        raise NodeError(
+            f"The settings in {path} cannot be read: a letter in line {line} is not UTF-8. Let your editor save the "
+            "file as UTF-8."
+        ) from error
+    except RecursionError as error:
+        raise NodeError(f"The settings in {path} cannot be read: too many brackets lie within each other.") from error
+    except ValueError as error:
+        reason = str(error).replace("Cannot overwrite a value", "one of them stands there twice")
+        match = re.search(r"at line ([0-9]+)", reason)
+        value = lines[int(match[1]) - 1].decode().partition("=")[2].strip() if match else ""
+        raise NodeError(f"The settings in {path} cannot be read: {reason}.{_get_syntax_hint(value)}") from error
+
+
+def _get_syntax_hint(value: str) -> str:
+    """Return a hint for an invalid TOML value. Never quotes the value, which may be a password."""
+    if value.lower() in ("true", "false", "yes", "no", "on", "off"):
+        return " Write true or false, in small letters."
+    if value[:1].isalpha() or value[:1] in _SMART_QUOTES:
+        return ' Texts stand in straight quotes, "like this".'
+    return ""
+
+
+def _is_dialable_url(url: str) -> bool:
+    """Return whether peers would connect to this URL. A path is allowed and denotes a hosting node."""
+    try:
+        parts = urlsplit(url)
+        port = parts.port
+    except ValueError:
+        return False
+    is_plain = not (parts.query or parts.fragment or "@" in parts.netloc or re.search(r"\s", url))
+    return bool(parts.hostname) and is_plain and (port in (None, 80, 443) or (port or 0) > MAX_PRIVILEGED_PORT)
+
+
+def parse_networks(texts: tuple[str, ...]) -> tuple[IPv4Network | IPv6Network, ...]:
+    """Parse IP addresses and networks. Raises ValueError for invalid input or a /0 network."""
+    parsed = tuple(ip_network(text, strict=False) for text in texts)
+    if any(network.prefixlen == 0 for network in parsed):
+        raise ValueError("everybody could then speak for others; name the proxy's own address")
+    return parsed
+
+
+def is_email_address(text: str) -> bool:
+    """Return whether the text is exactly one email address, without a display name."""
+    return re.fullmatch(r"[^@\s<>,;:\"()\[\]\\]+@[^@\s<>,;:\"()\[\]\\]+", text) is not None
+
+
+def save_config(path: Path, config: NodeConfig) -> None:
+    """Write all settings to the file."""
+    lines = ["# Settings of this coopnode. See docs/configuration.md.", ""]
+    for setting in fields(NodeConfig):
+        value = getattr(config, setting.name)
+        lines.append(f"{setting.name} = {format_toml_value(value)}")
+    write_durably(path, ("\n".join(lines) + "\n").encode(), mode=0o644)
+
+
+def update_setting(path: Path, name: str, value: Any) -> None:
+    """Write one setting, leaving the other lines of the file unchanged and ignoring the environment."""
+    new_line = f"{name} = {format_toml_value(value)}"
+    lines = path.read_text("utf-8-sig").splitlines() if path.exists() else []
+    other_lines = [line for line in lines if not re.match(rf"{name}\s*=", line)]
+    write_durably(path, ("\n".join([*other_lines, new_line]) + "\n").encode(), mode=0o644)
+
+
+def format_toml_value(value: Any) -> str:
+    """Format a setting's value as TOML."""
+    if isinstance(value, tuple):
+        return f"[{', '.join(map(_quote_string, value))}]"
+    if isinstance(value, bool):
+        return str(value).lower()
+    return repr(value) if isinstance(value, int) else _quote_string(value)
+
+
+_TYPE_DESCRIPTIONS = {
+    str: "a text in quotes",
+    int: "a whole number",
+    bool: "true or false",
+    tuple: 'a list of texts in quotes, such as ["one", "two"]',
+}
+_SCOPE_SETTINGS = ("replica_members", "replica_regions", "replica_collections", "replica_max_records")
+
+
+_OTHER_VARIABLES = frozenset({"home", "passphrase", "passphrase_file", "feed_credentials"})
+"""Environment variables with our prefix that are not settings."""
+_TYPO_SIMILARITY = 0.85
+"""Similarity above which an unknown variable counts as a typo. Container engines set other names with our prefix."""
+
+
+def _check_environment(types: dict[str, type]) -> None:
+    """Raise NodeError for a misspelled setting variable, which would otherwise be silently ignored."""
+    for variable in os.environ:
+        name = variable.removeprefix(ENV_PREFIX).lower()
+        if not variable.startswith(ENV_PREFIX) or name in types or name in _OTHER_VARIABLES:
+            continue
+        suggestions = get_close_matches(name, types, 1, _TYPO_SIMILARITY)
+        if suggestions:
+            raise NodeError(f"{variable} is not a setting. Did you mean {ENV_PREFIX}{suggestions[0].upper()}?")
+
+
+def _validate_replica(path: Path, config: NodeConfig) -> None:
+    """Validate the replica settings. Member names are resolved later."""
+    if config.replica not in set(ReplicaMode):
+        raise NodeError(
+            f'{_describe_source(path, "replica")} must be "full", "scoped" or "light", not {config.replica!r}.'
+        )
+    active = [name for name in _SCOPE_SETTINGS if getattr(config, name)]
+    if active and config.replica != ReplicaMode.SCOPED:
+        raise NodeError(
+            f"{_describe_source(path, active[0])} has no effect while 'replica' is \"{config.replica}\": "
+            'set replica = "scoped", or empty it.'
+        )
+    if not 0 <= config.replica_max_records <= MAX_INT:
+        raise NodeError(
+            f"{_describe_source(path, 'replica_max_records')} must be 0 or more, not {config.replica_max_records}."
+        )
+    try:
+        for name in config.replica_collections:
+            records.check_collection(name)
+        for text in config.replica_regions:
+            parse_region(text)
+    except ProtocolError as rejection:
+        raise NodeError(
+            f"{_describe_source(path, 'replica_collections')} cannot be used: {rejection.detail}."
+        ) from rejection
+    except ValueError as error:
+        raise NodeError(f"{_describe_source(path, 'replica_regions')} cannot be used: {error}.") from error
+
+
+def _validate_monitoring(path: Path, config: NodeConfig) -> None:
+    """Validate the logging and metrics settings."""
+    for name, allowed in (("log_format", LOG_FORMATS), ("log_level", LOG_LEVELS)):
+        if getattr(config, name) not in allowed:
+            raise NodeError(
+                f"{_describe_source(path, name)} must be one of {', '.join(allowed)}, not {getattr(config, name)!r}."
+            )
+    for network in config.metrics_to:
+        try:
+            ip_network(network)
+        except ValueError as error:
+            raise NodeError(
+                f"{_describe_source(path, 'metrics_to')} must be addresses such as 192.0.2.7, "
+                f"or networks such as 10.0.0.0/8: {error}."
+            ) from error
+
+
+def _parse_env_value(name: str, expected_type: type, text: str) -> Any:
+    if expected_type is str:
+        return text
+    if expected_type is tuple:
+        return [item.strip() for item in text.split(LIST_SEPARATOR) if item.strip()]
+    if expected_type is bool and text.lower() in ("true", "false", "1", "0"):
+        return text.lower() in ("true", "1")
+    if expected_type is int and text.isascii() and text.isdigit():
+        return int(text)
+    raise NodeError(f"{ENV_PREFIX}{name.upper()} must be {_TYPE_DESCRIPTIONS[expected_type]}, not {text!r}.")
+
+
+def _quote_string(text: str) -> str:
+    escaped = "".join(
+        f"\\u{ord(char):04x}" if ord(char) < 32 or ord(char) == 127 else "\\" + char if char in '"\\' else char
+        for char in text
+    )
+    return f'"{escaped}"'

@@ -1,0 +1,268 @@
+"""The node's data directory: file layout, locking and durable writes.
+
+Only one process holds the lock at a time, and the OS releases it when that process exits.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import pwd
+import shutil
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+from types import TracebackType
+
+from coopnode.common.errors import NodeError
+
+HOME_ENV_VAR = "COOPNODE_HOME"
+PREVIOUS_PREFIX = "before-"
+"""Name prefix of data moved aside by a restore. It is never deleted automatically."""
+_RESTORE_PLAN_FILE = "plan.json"
+_KEPT_ON_RESTORE = frozenset({"lock", "backup.lock", "hosted", "incoming", "spare"})
+"""Entries that a restore leaves in place. Hosted sellers are separate members with their own backups."""
+
+
+SERVICE_DATA_DIR = Path("/var/lib/coopnode")
+"""Data directory of the system service. Commands for that node must run under its account."""
+
+
+def get_default_data_dir() -> Path:
+    """Return $COOPNODE_HOME, or else ~/.local/share/coopnode."""
+    configured = os.environ.get(HOME_ENV_VAR)
+    if configured:
+        return Path(configured)
+    base = os.environ.get("XDG_DATA_HOME")
+    return (Path(base) if base else Path.home() / ".local" / "share") / "coopnode"
+
+
+class DataDirectory:
+    """The paths within a data directory."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.database = path / "node.db"
+        self.keys = path / "keys.json"
+        self.config = path / "config.toml"
+        self.high_water = path / "high-water.json"
+        self.index = path / "index"
+        self.images = path / "pictures"
+        self.columns = path / "columns.json"
+        self.runtime_file = path / "control.json"
+        self.database_copy = path / "copied.db"
+        self.incoming = path / "incoming"
+        self.disk_reserve = path / "spare"
+        self._lock_path = path / "lock"
+
+    def exists(self) -> bool:
+        """Return whether the directory contains a node."""
+        return self.keys.exists()
+
+    def check_accessible(self) -> None:
+        """Raise NodeError if the current account cannot access the directory."""
+        if self.path.is_dir() and not os.access(self.path, os.R_OK | os.X_OK):
+            uid = self.path.stat().st_uid
+            try:
+                owner = pwd.getpwuid(uid).pw_name
+            except KeyError:
+                owner = f"#{uid}"
+            raise NodeError(
+                f"Only its owner may open {self.path}. Type the same as that account: "
+                f"sudo -u {owner} coopnode --home {self.path} ..."
+            )
+
+    def check_exists(self) -> None:
+        """Raise NodeError if there is no node here. Completes an interrupted restore first."""
+        if self.is_restoring:
+            with self.lock():
+                self.finish_restore()
+        if not self.exists() and SERVICE_DATA_DIR.is_dir() and self.path != SERVICE_DATA_DIR:
+            raise NodeError(
+                f"There is no node in {self.path}. That of this machine's service is in {SERVICE_DATA_DIR}: "
+                f"sudo -u {SERVICE_DATA_DIR.name} coopnode --home {SERVICE_DATA_DIR} ..."
+            )
+        if not self.exists():
+            raise NodeError(
+                f"There is no node in {self.path}. Set one up with: coopnode init --name 'Your shop' "
+                "(or name its folder with --home)."
+            )
+
+    def get_used_bytes(self) -> int:
+        """Return the total size of the directory's contents."""
+        total = 0
+        for entry in self.path.rglob("*"):
+            try:
+                total += entry.stat().st_size
+            except OSError:
+                continue  # deleted in the meantime
+        return total
+
+    def get_free_bytes(self) -> int:
+        """Return the free space on the directory's disk."""
+        return shutil.disk_usage(self.path).free
+
+    def create(self) -> None:
+        """Create the directory, accessible only by its owner."""
+        try:
+            mkdir_durably(self.path)
+            self.path.chmod(0o700)
+        except OSError as error:
+            raise NodeError(f"The folder {self.path} cannot be made: {error.strerror}.") from error
+
+    @property
+    def is_restoring(self) -> bool:
+        """Whether a restore was interrupted after its plan was committed."""
+        return (self.incoming / _RESTORE_PLAN_FILE).exists()
+
+    def commit_restore(self, previous_name: str) -> None:
+        """Replace the node with the contents of `incoming`, moving the old one to `previous_name`.
+
+        The caller must hold the lock. Writing the plan is the commit point; after a crash, `check_exists` completes the
+        restore.
+        """
+        fsync_tree(self.incoming)
+        old = [
+            entry.name
+            for entry in self.path.iterdir()
+            if entry.name not in _KEPT_ON_RESTORE and not entry.name.startswith(PREVIOUS_PREFIX)
+        ]
+        write_durably(self.incoming / _RESTORE_PLAN_FILE, json.dumps({"before": previous_name, "old": old}).encode())
+        self.finish_restore()
+
+    def finish_restore(self) -> None:
+        """Execute the restore plan, if there is one. Idempotent."""
+        try:
+            plan = json.loads((self.incoming / _RESTORE_PLAN_FILE).read_bytes())
+        except FileNotFoundError:
+            return
+        previous_dir = self.path / plan["before"]
+        if plan["old"]:
+            previous_dir.mkdir(mode=0o700, exist_ok=True)
+        for name in plan["old"]:
+            if (self.path / name).exists() and not (previous_dir / name).exists():
+                (self.path / name).rename(previous_dir / name)
+        if plan["old"]:
+            fsync_path(previous_dir)  # sync the destination first, so a crash cannot lose the files
+        fsync_path(self.path)
+        # Move the keys last: a directory without them counts as empty.
+        for entry in sorted(self.incoming.iterdir(), key=lambda entry: entry.name == self.keys.name):
+            if entry.name != _RESTORE_PLAN_FILE:
+                entry.rename(self.path / entry.name)
+        fsync_path(self.path)
+        shutil.rmtree(self.incoming)
+        fsync_path(self.path)  # otherwise a power failure could bring back a stale plan
+
+    def lock(self) -> DirectoryLock:
+        """Lock the directory for this process. Raises NodeError if another process holds it."""
+        return DirectoryLock(self._lock_path)
+
+    def get_socket_path(self, name: str) -> Path:
+        """Return a path for a Unix socket, in a temporary directory if it would be too long here."""
+        path = self.path / name
+        if len(os.fsencode(path)) < 100:  # sockaddr_un holds 107 bytes
+            return path
+        return Path(tempfile.mkdtemp(prefix="coopnode-")) / name
+
+
+@dataclass(frozen=True, slots=True)
+class RuntimeInfo:
+    """The socket, URL and PID that a running node records in its data directory."""
+
+    socket: Path
+    url: str
+    pid: int
+
+
+def read_runtime_info(data_dir: DataDirectory) -> RuntimeInfo | None:
+    """Read the runtime file, or return None if there is none. It may be stale after a crash."""
+    try:
+        content = json.loads(data_dir.runtime_file.read_bytes())
+        return RuntimeInfo(Path(content["socket"]), str(content["url"]), int(content["pid"]))
+    except (OSError, ValueError, KeyError, TypeError):
+        return None
+
+
+class DirectoryLock:
+    """An exclusive lock on a directory. Use as a context manager or call `release`."""
+
+    def __init__(self, path: Path) -> None:
+        _check_owner(path.parent)
+        try:
+            self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        except OSError as error:
+            raise NodeError(f"The data folder {path.parent} cannot be used: {error.strerror}.") from error
+        try:
+            fcntl.flock(self._fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as error:
+            os.close(self._fd)
+            raise NodeError(
+                f"Another process is using the data folder {path.parent}. If a node runs there, commands reach it "
+                "by themselves; otherwise wait for the other command to end."
+            ) from error
+
+    def release(self) -> None:
+        """Release the lock."""
+        if self._fd >= 0:
+            os.close(self._fd)
+            self._fd = -1
+
+    def __enter__(self) -> DirectoryLock:
+        """Return the lock."""
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        """Release the lock."""
+        self.release()
+
+
+def _check_owner(path: Path) -> None:
+    """Raise NodeError if root would create files that the directory's owner could not open."""
+    if os.geteuid() != 0 or not path.exists() or (owner := path.stat().st_uid) == 0:
+        return
+    try:
+        name = pwd.getpwuid(owner).pw_name
+    except KeyError:
+        name = f"#{owner}"
+    raise NodeError(f"The data folder {path} belongs to '{name}'. Put before the command: sudo -u '{name}'")
+
+
+def mkdir_durably(path: Path, *, mode: int = 0o777) -> None:
+    """Create a directory and its parents, and fsync the new entries."""
+    missing = [directory for directory in (path, *path.parents) if not directory.exists()]
+    path.mkdir(mode=mode, parents=True, exist_ok=True)
+    for directory in missing:
+        fsync_path(directory.parent)
+
+
+def write_durably(path: Path, data: bytes, *, mode: int = 0o600) -> None:
+    """Atomically and durably replace a small file."""
+    temporary = path.with_name(path.name + ".new")
+    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, mode)
+    try:
+        remaining = memoryview(data)
+        while remaining:  # a nearly full disk causes a short write; only the next one fails
+            remaining = remaining[os.write(descriptor, remaining) :]
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+    temporary.replace(path)
+    fsync_path(path.parent)
+
+
+def fsync_tree(path: Path) -> None:
+    """Fsync a directory and everything in it."""
+    for entry in (*path.rglob("*"), path):
+        fsync_path(entry)
+
+
+def fsync_path(path: Path) -> None:
+    """Fsync a directory's entries or a file's contents."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

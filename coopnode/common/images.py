@@ -1,0 +1,62 @@
+"""Decoding and resizing of product images.
+
+Every image is re-encoded, which strips metadata such as location and any embedded payload. Declared dimensions are
+checked before decoding, to guard against decompression bombs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from hashlib import sha256
+from io import BytesIO
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError
+
+LARGE_SIZE_PX, THUMBNAIL_SIZE_PX = 1_200, 240
+"""Length of the longer side on product pages and in lists."""
+MAX_IMAGE_BYTES = 12 * 1024 * 1024
+"""Maximum size of an input file; enough for camera photos."""
+MAX_PIXELS = {"JPEG": 60_000_000, "PNG": 25_000_000, "WEBP": 25_000_000, "GIF": 25_000_000}
+"""Per format: JPEG can be decoded at reduced size, while the others need up to 15 bytes per pixel."""
+MAX_JPEG_SCANS = 40
+"""A progressive JPEG with a thousand scans takes minutes to decode. Encoders write about ten."""
+_JPEG_SCAN_MARKER = b"\xff\xda"
+"""Start-of-scan marker; never occurs within scan data."""
+_WEBP_QUALITY = 80
+
+
+def resize_image(data: bytes, max_side_px: int) -> bytes:
+    """Return the image as WebP, at most `max_side_px` on its longer side. Raises InvalidInputError."""
+    from PIL import Image, ImageOps  # slow to import
+
+    try:
+        with Image.open(BytesIO(data), formats=tuple(MAX_PIXELS)) as image:
+            image_format = "JPEG" if image.format == "MPO" else image.format  # phones append a second image to a JPEG
+            if image.width * image.height > MAX_PIXELS.get(image_format or "", 0):
+                raise InvalidInputError("This picture is too large: make it smaller first.")
+            if image_format == "JPEG" and data.count(_JPEG_SCAN_MARKER) > MAX_JPEG_SCANS:
+                raise ValueError("it is drawn over and over")
+            image.thumbnail((max_side_px, max_side_px))  # decodes a JPEG at reduced size
+            rgba = ImageOps.exif_transpose(image).convert("RGBA")
+            flattened = Image.new("RGB", rgba.size, "white")  # otherwise black text is invisible on a dark page
+            flattened.paste(rgba, mask=rgba)
+        output = BytesIO()
+        flattened.save(output, "WEBP", quality=_WEBP_QUALITY)
+    except InvalidInputError:
+        raise
+    except Exception as error:  # malformed files make Pillow raise many exception types
+        raise InvalidInputError(
+            "This is not a picture that can be read: take a JPEG, PNG, WebP or GIF file."
+        ) from error
+    return output.getvalue()
+
+
+def get_image_source(listing: Mapping[str, Any]) -> str | None:
+    """Return the hash or URL of a listing's first image, or None."""
+    return next(iter([*listing.get("pictures", ()), *listing.get("picture_urls", ())]), None)
+
+
+def get_image_version(listing: Mapping[str, Any]) -> str:
+    """Return a cache-busting token that changes with the listing's first image."""
+    return sha256((get_image_source(listing) or "").encode()).hexdigest()[:12]

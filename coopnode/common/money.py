@@ -1,0 +1,242 @@
+"""Parse and format prices (minor units) and quantities (thousandths).
+
+Values never pass through a float and money is never rounded. In "1.234" the point may be a decimal or a thousands
+separator. Such a number is rejected unless the caller supplies the separator (see `detect_decimal_separator`), because
+a wrong guess is off by a factor of 1000.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from decimal import Decimal
+
+from coopnode.common.errors import ParseError
+from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
+
+# ISO 4217, list one. All other currencies have two decimals.
+_NO_DECIMALS = "BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF"
+_THREE_DECIMALS = "BHD IQD JOD KWD LYD OMR TND"
+_FOUR_DECIMALS = "CLF UYW"
+_EXPONENTS = {
+    **dict.fromkeys(_NO_DECIMALS.split(), 0),
+    **dict.fromkeys(_THREE_DECIMALS.split(), 3),
+    **dict.fromkeys(_FOUR_DECIMALS.split(), 4),
+}
+_CURRENCY_SYMBOLS: dict[str, tuple[str, ...]] = {
+    "€": ("EUR",),
+    "£": ("GBP", "EGP", "FKP", "GIP", "SHP"),
+    "$": ("USD", "CAD", "AUD", "NZD", "SGD", "HKD", "MXN", "CLP", "COP", "ARS", "TWD", "UYU"),
+    "us$": ("USD",),
+    "a$": ("AUD",),
+    "ca$": ("CAD",),
+    "r$": ("BRL",),
+    "¥": ("JPY", "CNY"),
+    "円": ("JPY",),
+    "₩": ("KRW",),
+    "₫": ("VND",),
+    "₹": ("INR",),
+    "rs": ("INR", "PKR", "LKR", "NPR", "MUR"),
+    "₺": ("TRY",),
+    "₴": ("UAH",),
+    "₪": ("ILS",),
+    "₽": ("RUB",),
+    "₦": ("NGN",),
+    "fr": ("CHF", "XAF", "XOF", "XPF"),
+    "sfr": ("CHF",),
+    "kr": ("SEK", "NOK", "DKK", "ISK"),
+    "zł": ("PLN",),
+    "kč": ("CZK",),
+    "ft": ("HUF",),
+    "lei": ("RON", "MDL"),
+    "euro": ("EUR",),
+}
+_ABBREVIATIONS = frozenset({"rs", "fr", "sfr", "kr"})
+_SPACES = str.maketrans(dict.fromkeys("\u00a0\u202f\u2009\t", " ") | {"\u2019": "'", "\u2212": "-"})
+_NUMBER = re.compile(r"[0-9]+(?:[., '][0-9]+)*")
+_NUMERIC_PART = re.compile(r"[0-9](?:.*[0-9])?", re.DOTALL)
+_ZERO_FRACTION_SUFFIXES = frozenset({",-", ".-", ",–", ".–", ",—", ".—"})
+# Below Decimal's precision of 28 digits, so arithmetic never rounds.
+_MAX_DIGITS = 24
+
+
+def currency_exponent(currency: str) -> int:
+    """Return the number of decimals of `currency` (ISO 4217)."""
+    return _EXPONENTS.get(currency, 2)
+
+
+def parse_price(text: str, currency: str, *, decimal: str | None = None) -> int:
+    """Parse a price ("1.234,50", "€ 4,20", "4.20 EUR") into minor units of `currency`.
+
+    `decimal` is the file's decimal separator, if known. Raises ParseError if the text is not a number, is negative, has
+    too many decimals or names another currency.
+    """
+    places = currency_exponent(currency)
+    if places == 0:
+        separators: str | None = ""
+    elif decimal is None and places > 2:
+        separators = ".,"
+    else:
+        separators = decimal
+    price = parse_number(_strip_currency(text, currency), decimal=separators)
+    price_minor = _scale_exactly(
+        price, places, f"'{_excerpt(text)}' has more than {places} decimals, which {currency} does not have"
+    )
+    if price_minor > MAX_PRICE_MINOR:
+        raise ParseError(f"'{_excerpt(text)}' is more than a price may be")
+    return price_minor
+
+
+def parse_amount(text: str, currency: str) -> int:
+    """Parse a payment amount. A leading minus reverses an earlier entry."""
+    digits = text.strip().removeprefix("-")
+    return parse_price(digits, currency) * (1 if digits == text.strip() else -1)
+
+
+def format_minor(price_minor: int, currency: str) -> str:
+    """Format a price so that `parse_price` can read it: "4.20 EUR", "1000 JPY", "1.250 KWD"."""
+    if price_minor < 0:
+        return f"-{format_minor(-price_minor, currency)}"
+    places = currency_exponent(currency)
+    if places == 0:
+        return f"{price_minor} {currency}"
+    integer, fraction = divmod(price_minor, 10**places)
+    return f"{integer}.{fraction:0{places}d} {currency}"
+
+
+def parse_quantity(text: str, *, decimal: str | None = None) -> int:
+    """Parse a quantity ("12", "2.5", "2,5") into thousandths. Raises ParseError."""
+    quantity = parse_number(text, decimal=decimal)
+    quantity_milli = _scale_exactly(quantity, 3, f"'{_excerpt(text)}' has more than three decimals")
+    if quantity_milli > MAX_QUANTITY_MILLI:
+        raise ParseError(f"'{_excerpt(text)}' is more than a quantity may be")
+    return quantity_milli
+
+
+def format_milli(quantity_milli: int) -> str:
+    """Format a quantity given in thousandths without trailing zeros: "12", "2.5"."""
+    integer, fraction = divmod(quantity_milli, 1000)
+    return f"{integer}.{fraction:03d}".rstrip("0").rstrip(".")
+
+
+def parse_number(text: str, *, decimal: str | None = None) -> Decimal:
+    """Parse a non-negative number with optional thousands separators (point, comma, space, apostrophe).
+
+    `decimal` lists the characters to treat as decimal separators in ambiguous numbers such as "1.234". If it is None,
+    such numbers raise ParseError.
+    """
+    number = text.translate(_SPACES).strip()
+    if number.startswith(("-", "(")) or number.endswith("-"):
+        raise ParseError(f"'{_excerpt(text)}' is negative")
+    number = number.removeprefix("+")
+    if number[:1] in (".", ","):
+        number = f"0{number}"
+    if not _NUMBER.fullmatch(number):
+        raise ParseError(f"'{_excerpt(text)}' is not a number")
+    if sum(map(str.isdigit, number)) > _MAX_DIGITS:
+        raise ParseError(f"'{_excerpt(text)}' has too many digits")
+    integer, fraction = _split_number(number, decimal)
+    return Decimal(f"{integer}.{fraction or 0}")
+
+
+def detect_decimal_separator(texts: Iterable[str]) -> str | None:
+    """Return the decimal separator that the numbers use, or None if they are ambiguous or inconsistent."""
+    candidates = set()
+    for text in texts:
+        numeric_part = _NUMERIC_PART.search(text.translate(_SPACES))
+        if numeric_part is None or not _NUMBER.fullmatch(numeric_part[0]):
+            continue
+        separator = _last_separator(numeric_part[0])
+        if (
+            separator in (".", ",")
+            and not _is_ambiguous(numeric_part[0], separator)
+            and numeric_part[0].count(separator) == 1
+        ):
+            candidates.add(separator)
+        elif separator in (".", ",") and numeric_part[0].count(separator) > 1:
+            candidates.add("," if separator == "." else ".")
+    return candidates.pop() if len(candidates) == 1 else None
+
+
+def _strip_currency(text: str, currency: str) -> str:
+    """Strip the symbol or code of `currency`. Raises ParseError for negative prices."""
+    clean = text.translate(_SPACES).strip()
+    numeric_part = _NUMERIC_PART.search(clean)
+    if numeric_part is None:
+        raise ParseError(f"'{_excerpt(text)}' is not a price")
+    before, after = clean[: numeric_part.start()].strip(), clean[numeric_part.end() :].strip()
+    if "-" in before or "(" in before or (after.endswith("-") and after not in _ZERO_FRACTION_SUFFIXES):
+        raise ParseError(f"'{_excerpt(text)}' is negative")
+    if after in _ZERO_FRACTION_SUFFIXES:
+        after = ""
+    symbol = (before + after).strip(" .,+)")
+    _check_currency_symbol(symbol, currency, text)
+    separators = [char for char in before if char in ".,"]
+    if len(separators) > 1:
+        raise ParseError(f"'{_excerpt(text)}' is not a price")
+    # A point directly before the digits is a decimal point ("$.99"), unless it ends an abbreviation ("Rs.500").
+    has_leading_separator = (
+        clean[numeric_part.start() - 1 : numeric_part.start()] in (".", ",") and numeric_part.start() > 0
+    )
+    return (
+        separators[0] + numeric_part[0]
+        if has_leading_separator and symbol.casefold() not in _ABBREVIATIONS
+        else numeric_part[0]
+    )
+
+
+def _check_currency_symbol(symbol: str, currency: str, text: str) -> None:
+    if not symbol or symbol.upper() == currency or currency in _CURRENCY_SYMBOLS.get(symbol.casefold(), ()):
+        return
+    raise ParseError(f"'{_excerpt(text)}' is not a price in {currency}")
+
+
+def _split_number(number: str, decimal: str | None) -> tuple[str, str]:
+    """Split `number` into integer and fractional digits."""
+    separator = _last_separator(number)
+    if separator not in (".", ",") or number.count(separator) > 1:
+        return _remove_grouping(number), ""
+    integer, fraction = number.rsplit(separator, 1)
+    if _is_ambiguous(number, separator):
+        if decimal is None:
+            raise ParseError(
+                f"'{number}' can be read as {integer}{fraction} or as {integer}.{fraction}: "
+                f"write {integer}{fraction}, or a number of decimals other than three"
+            )
+        if separator not in decimal:
+            return integer + fraction, ""
+    return _remove_grouping(integer), fraction
+
+
+def _is_ambiguous(number: str, separator: str) -> bool:
+    """Return whether the single separator could mark either thousands or decimals."""
+    integer, fraction = number.rsplit(separator, 1)
+    return integer.isdigit() and len(fraction) == 3 and len(integer) <= 3 and not integer.startswith("0")
+
+
+def _last_separator(number: str) -> str:
+    return next((char for char in reversed(number) if not char.isdigit()), "")
+
+
+def _remove_grouping(number: str) -> str:
+    """Remove thousands separators. Raises ParseError unless the groups have three digits."""
+    separator = _last_separator(number)
+    if not separator:
+        return number
+    first, *groups = number.split(separator)
+    if not first.isdigit() or len(first) > 3 or any(len(group) != 3 or not group.isdigit() for group in groups):
+        raise ParseError(f"'{number}' is not a number")
+    return first + "".join(groups)
+
+
+def _scale_exactly(number: Decimal, places: int, error_message: str) -> int:
+    scaled = number.scaleb(places)
+    if scaled != scaled.to_integral_value():
+        raise ParseError(error_message)
+    return int(scaled)
+
+
+def _excerpt(text: str) -> str:
+    """Sanitize and truncate input for an error message."""
+    clean = " ".join(text.split())
+    return "".join(char for char in clean if char.isprintable())[:40]

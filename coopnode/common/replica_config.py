@@ -1,0 +1,149 @@
+"""Replication scope: which parts of other members' catalogs this node stores.
+
+`members` and `regions` select members (their union, or everyone if neither is set), `collections` selects parts, and
+`max_records` excludes large catalogs. The node's own catalog is always stored in full. A scoped replica also stores
+everyone's profile, guides, brands and members-only records, which the treasury needs.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol.catalog.office_records import PUBLIC_OFFICE_COLLECTIONS
+from coopnode.protocol.catalog.records import MEMBERS_ONLY_COLLECTIONS, PROFILE
+from coopnode.protocol.catalog.scope import CollectionFilter, ReplicaMode, accept_all_collections
+from coopnode.protocol.catalog.trie import SubtreeSummary
+from coopnode.protocol.limits import LEAF_ENTRIES
+
+MAX_PROFILE_RECORDS = LEAF_ENTRIES
+"""A profile is a single record, so a larger collection of that name is not fetched by default."""
+MAX_MEMBERS_RECORDS = 65_536
+"""Same limit for members-only records: about five years of trade with a thousand members."""
+MAX_SHARED_BYTES = 4 * 1024 * 1024
+"""Same limit for guides: a few hundred versions per editor."""
+EARTH_RADIUS_KM = 6371.0
+_COUNTRY_PATTERN = re.compile("[A-Za-z]{2}")
+_ID_PREFIX_PATTERN = re.compile("[0-9a-f]{6,40}")
+"""A member ID prefix."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReplicaRegion:
+    """A country, or the area within `radius_km` of a point given in degrees."""
+
+    country: str = ""
+    latitude: float = 0.0
+    longitude: float = 0.0
+    radius_km: float = 0.0
+
+    def contains_profile(self, profile: Mapping[str, Any]) -> bool:
+        """Return whether a member's profile places it in this region."""
+        if self.country:
+            return str(profile.get("country", "")).upper() == self.country
+        place = profile.get("place")
+        if place is None:
+            return False
+        latitude, longitude = place["lat_e7"] / 1e7, place["lon_e7"] / 1e7
+        return haversine_km(self.latitude, self.longitude, latitude, longitude) <= self.radius_km
+
+
+def parse_region(text: str) -> ReplicaRegion:
+    """Parse "DE" or "52.52,13.40,30" (latitude, longitude, radius in km). Raises ValueError."""
+    if _COUNTRY_PATTERN.fullmatch(text.strip()):
+        return ReplicaRegion(country=text.strip().upper())
+    try:
+        latitude, longitude, radius_km = (float(part) for part in text.split(","))
+        if abs(latitude) <= 90 and abs(longitude) <= 180 and 0 < radius_km <= 20_040:
+            return ReplicaRegion(latitude=latitude, longitude=longitude, radius_km=radius_km)
+    except ValueError:
+        pass
+    raise ValueError(
+        f"{text!r} is not a region: give two letters of a country, such as DE, "
+        "or latitude, longitude and kilometres around, such as 52.52,13.40,30"
+    )
+
+
+def haversine_km(latitude: float, longitude: float, other_latitude: float, other_longitude: float) -> float:
+    """Return the great-circle distance, accurate to about 0.5%."""
+    a, b = math.radians(latitude), math.radians(other_latitude)
+    haversine = math.sin((b - a) / 2) ** 2
+    haversine += math.cos(a) * math.cos(b) * math.sin(math.radians(other_longitude - longitude) / 2) ** 2
+    return 2 * EARTH_RADIUS_KM * math.asin(min(1.0, math.sqrt(haversine)))
+
+
+@dataclass(frozen=True, slots=True)
+class ReplicaScope:
+    """The replication scope, with members resolved to IDs. None means no restriction."""
+
+    own_id: bytes
+    replica: ReplicaMode = ReplicaMode.FULL
+    members: frozenset[bytes] | None = None
+    collections: frozenset[str] | None = None
+    regions: tuple[ReplicaRegion, ...] | None = None
+    max_records: int | None = None
+
+    def is_replicated(self, author: bytes) -> bool:
+        """Return whether any of this member's catalog is stored."""
+        return author == self.own_id or self.replica is not ReplicaMode.LIGHT
+
+    def get_collection_filter(self, author: bytes, record_count: int, profile: Mapping[str, Any]) -> CollectionFilter:
+        """Return a filter for the collections to store of a member's catalog."""
+        if author == self.own_id or self.replica is ReplicaMode.FULL:
+            return accept_all_collections
+        if self.replica is ReplicaMode.LIGHT:
+            return _reject_all
+        max_records, collections = self.max_records, self.collections
+        if not self._is_selected(author, profile) or (max_records is not None and record_count > max_records):
+            return _is_always_replicated
+        if collections is None and max_records is None:
+            return accept_all_collections
+
+        def is_wanted(name: str, summary: SubtreeSummary) -> bool:
+            # Check each collection's count too: a head may understate the size of its state.
+            fits = max_records is None or summary.count <= max_records
+            return (fits and (collections is None or name in collections)) or _is_always_replicated(name, summary)
+
+        return is_wanted
+
+    def _is_selected(self, author: bytes, profile: Mapping[str, Any]) -> bool:
+        if self.members is None and self.regions is None:
+            return True
+        return author in (self.members or ()) or any(region.contains_profile(profile) for region in self.regions or ())
+
+
+def _reject_all(_name: str, _summary: SubtreeSummary) -> bool:
+    return False
+
+
+def _is_always_replicated(name: str, summary: SubtreeSummary) -> bool:
+    if name in MEMBERS_ONLY_COLLECTIONS:
+        return summary.count <= MAX_MEMBERS_RECORDS
+    if name in PUBLIC_OFFICE_COLLECTIONS:
+        return summary.size <= MAX_SHARED_BYTES
+    return name == PROFILE and summary.count <= MAX_PROFILE_RECORDS
+
+
+def resolve_member_names(
+    entries: Sequence[str], ids: Iterable[bytes], names: Mapping[bytes, str]
+) -> tuple[frozenset[bytes], list[str]]:
+    """Resolve names and ID prefixes. Return the member IDs and a message for each unresolved entry."""
+    member_ids = sorted(ids)
+    resolved: set[bytes] = set()
+    problems = []
+    for text in entries:
+        query = text.strip().casefold()
+        matches = [member_id for member_id in member_ids if names.get(member_id, "").casefold() == query]
+        if not matches and _ID_PREFIX_PATTERN.fullmatch(query):
+            matches = [member_id for member_id in member_ids if member_id.hex().startswith(query)]
+        if len(matches) == 1:
+            resolved.add(matches[0])
+        elif matches:
+            listing = ", ".join(member_id.hex()[:12] for member_id in matches)
+            problems.append(f"'{text}' fits {len(matches)} members: write the beginning of an id instead ({listing})")
+        else:
+            problems.append(f"no member is called '{text}', and no member id begins so, as far as is known here")
+    return frozenset(resolved), problems

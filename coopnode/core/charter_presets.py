@@ -1,0 +1,90 @@
+"""Charter presets for a new co-op, by type of co-op.
+
+The numbers follow common model rules for co-operatives (14 days' notice and a three-quarters majority to amend the
+rules; 21 days' notice and a hearing before an expulsion, with an appeal afterwards). Each co-op can change them by
+vote. The `fast` preset is for demos and tests: every decision takes seconds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+
+from coopnode.protocol.governance import charter
+from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES, VotingRule
+from coopnode.protocol.governance.parameters import PolicyValue
+
+
+@dataclass(frozen=True, slots=True)
+class CharterPreset:
+    """An initial charter (decision rules) and policy."""
+
+    description: str
+    rules: Mapping[str, VotingRule]
+    policy: Mapping[str, PolicyValue]
+
+
+def _build_worker_preset() -> CharterPreset:
+    return CharterPreset(
+        "businesses that know each other; everybody votes", DEFAULT_RULES, {"fee_bp": 0, "seconders": 1}
+    )
+
+
+def _build_retail_preset() -> CharterPreset:
+    """Build the preset for many members with low turnout: lower quorums, more seconders, earlier dormancy."""
+    quorums = {
+        charter.ORDINARY: 1_000,
+        charter.NUMBER: 1_500,
+        charter.SPENDING: 1_500,
+        charter.ADMISSION: 1_000,
+        charter.ELECTION: 1_000,
+        charter.SUSPENSION: 2_500,
+        charter.CHARTER: 2_500,
+        charter.EXPULSION: 2_500,
+        charter.RECALL: 2_500,
+    }
+    rules = {name: replace(rule, quorum_bp=quorums.get(name, rule.quorum_bp)) for name, rule in DEFAULT_RULES.items()}
+    policy: dict[str, PolicyValue] = {"fee_bp": 100, "seconders": 5, "dormant_ms": 90 * DAY_MS, "teller_seats": 10}
+    return CharterPreset("shops and their customers' co-ops, with hundreds of members or more", rules, policy)
+
+
+def _build_food_preset() -> CharterPreset:
+    """Build the preset in which members attest how and where each other's food is produced."""
+    policy: dict[str, PolicyValue] = {
+        "fee_bp": 200,
+        "seconders": 2,
+        "attesters": 2,
+        "criterion_local": "Does it grow, make or process at least half of what it sells within 100 km?",
+        "criterion_sustainable": "Would you buy its goods knowing how they are made?",
+    }
+    return CharterPreset("growers, makers and shops of food that vouch for each other", DEFAULT_RULES, policy)
+
+
+def _build_distributors_preset() -> CharterPreset:
+    """Build the preset for a few large members: admission by vote and higher thresholds for spending."""
+    rules = {
+        **DEFAULT_RULES,
+        charter.SPENDING: VotingRule(7 * DAY_MS, 7 * DAY_MS, 5_000, 6_667, 7 * DAY_MS),
+        charter.NUMBER: VotingRule(14 * DAY_MS, 7 * DAY_MS, 5_000, 5_000, 30 * DAY_MS),
+    }
+    return CharterPreset(
+        "wholesalers and importers; newcomers are admitted by vote",
+        rules,
+        {"fee_bp": 50, "seconders": 2, "admission": "vote"},
+    )
+
+
+def _build_fast_preset() -> CharterPreset:
+    """Build the preset without notice or waiting periods."""
+    rules = {name: VotingRule(0, 1_000, 0, rule.threshold_bp, 0) for name, rule in DEFAULT_RULES.items()}
+    policy: dict[str, PolicyValue] = {"fee_bp": 0, "wait_ms": 0, "late_ms": 0, "settle_ms": 500, "reconvene_ms": 5_000}
+    return CharterPreset("for trying out: decisions take seconds; not for real votes", rules, policy)
+
+
+CHARTER_PRESETS: Mapping[str, CharterPreset] = {
+    "worker": _build_worker_preset(),
+    "retail": _build_retail_preset(),
+    "food": _build_food_preset(),
+    "distributors": _build_distributors_preset(),
+    "fast": _build_fast_preset(),
+}

@@ -1,0 +1,418 @@
+"""Consensus engine: proposes blocks as leader, votes as a teller (validator) and finalizes blocks.
+
+Block validity and the Simplex voting rules are defined in the protocol package. The engine runs in the writer's
+transaction, so everything it signs is durable before the caller sends it. A node restored from backup may have lost
+votes that it already sent, so it abstains until a block records its return. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any
+
+from coopnode.common.environment import Environment
+from coopnode.core import membership
+from coopnode.core.consensus import mempool, pruning, resubmit, state_proofs
+from coopnode.core.consensus.recovery import ReconveneQuorum, find_reconvene_quorum
+from coopnode.core.consensus.rounds import ConsensusRounds
+from coopnode.core.consensus.tally import NEVER_MS, BallotCounter
+from coopnode.core.ingest.pipeline import IngestPipeline, get_object_id
+from coopnode.core.ingest.validators import ValidationContext
+from coopnode.core.ingest.vote_limits import CONSENSUS_TOPIC
+from coopnode.core.membership import CoopMembership
+from coopnode.core.publisher import CatalogPublisher, PublisherPhase
+from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
+from coopnode.protocol.governance import block_validation, blocks, scheduled_effects, statements
+from coopnode.protocol.governance.actions import Action
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.blocks import FinalityCertificate
+from coopnode.protocol.governance.simplex import VoteKind
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_UNFINALIZED_BLOCKS
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.storage import Transaction
+
+log = logging.getLogger(__name__)
+RECOVERY_NONCE_KEY = "silent_teller"
+"""Key in `meta`: the nonce that must appear in a block before this teller votes again after a restore."""
+RECOVERY_REVISION_KEY = "silent_since"
+"""Key in `meta`: the revision after which this database holds every statement that the node signed."""
+CONSENSUS_KINDS = frozenset({statements.BLOCK, statements.ACCEPT, statements.SKIP, statements.FINAL})
+"""Statement kinds that a teller signs at most once per slot."""
+MAX_UNANIMOUS_TELLERS = 3
+"""Up to this many tellers, votes are unanimous and a restored teller recovers its votes from the others."""
+
+
+@dataclass(slots=True)
+class ConsensusOutput:
+    """Result of one call to `ConsensusEngine.advance`."""
+
+    statements: list[GossipItem] = field(default_factory=list)
+    """Newly signed statements to broadcast."""
+    finalized_count: int = 0
+    """Number of finality certificates applied."""
+
+
+class ConsensusEngine:
+    """Runs consensus on behalf of this node's member."""
+
+    def __init__(self, ingest: IngestPipeline, publisher: CatalogPublisher, env: Environment) -> None:
+        self._ingest = ingest
+        self._publisher = publisher
+        self._env = env
+        self._rounds: ConsensusRounds | None = None
+        self._recovery_rounds: ConsensusRounds | None = None
+        """Rounds of the replacement tellers after the members have reconvened."""
+        self._last_seq = 0
+        self._mempool_cache: tuple[object, bool] = (None, False)
+        self._deadline_cache: tuple[CoopState | None, tuple[int, int]] = (None, (NEVER_MS, NEVER_MS))
+        self.ballot_counter = BallotCounter(self.publish_statement)
+
+    def reset_cache(self) -> None:
+        """Drop in-memory state after a transaction rollback."""
+        self._rounds = None
+        self._mempool_cache = (None, False)
+        self.ballot_counter.reset_cache()
+
+    def advance(self, tx: Transaction) -> ConsensusOutput:
+        """Propose, vote and finalize as far as possible. Call after new items and at the next deadline."""
+        output = ConsensusOutput()
+        try:
+            while self._step(tx, output):
+                pass
+        except ProtocolError as error:
+            # Other nodes would reject the same statement. Log the error and keep serving the shop.
+            log.error("the minute book cannot be kept here: %s", error)
+        return output
+
+    def next_deadline_ms(self) -> int | None:
+        """Return the monotonic time at which to call `advance` again, or None if no timer is running."""
+        if self._rounds is None:
+            return None
+        steady_ms, now_ms = self._env.monotonic_ms(), self._env.now_ms()
+        wall_deadlines = self._get_deadlines_ms(self._rounds.parent)
+        times = [
+            steady_ms + deadline_ms - now_ms + 1 for deadline_ms in wall_deadlines if now_ms < deadline_ms < NEVER_MS
+        ]
+        timer_ms = self._rounds.simplex.next_deadline()
+        return min([*times, *([] if timer_ms is None else [timer_ms])], default=None)
+
+    def get_tip_block_id(self, tx: Transaction) -> bytes:
+        """Return the ID of the latest notarized block, or else of the latest finalized block."""
+        return self._sync_rounds(ValidationContext(tx, self._get_membership(), self._env.now_ms())).parent.block_id
+
+    def import_certificate(self, tx: Transaction, data: bytes) -> bool:
+        """Apply a finality certificate from a peer and return whether it extended the chain.
+
+        Certificates that were already applied are ignored. Raises ProtocolError if the certificate is invalid.
+        """
+        certificate = blocks.decode_certificate(data)
+        new_part = block_validation.trim_certificate(certificate, self._get_membership().roster)
+        if new_part is None:
+            return False
+        self._finalize(
+            tx,
+            data
+            if new_part is certificate
+            else blocks.encode_certificate(new_part.blocks, new_part.finals, new_part.calls),
+        )
+        return True
+
+    def publish_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:
+        """Sign and store a statement, and return it for broadcast."""
+        identity = self._publisher.keys.identity
+        statement = statements.sign_statement(
+            kind,
+            member_id=identity.member_id,
+            epoch=self._publisher.get_epoch(tx),
+            revision=self._next_revision(tx),
+            coop_id=self._get_membership().coop_id,
+            seed=self._publisher.keys.signing_seed,
+            fields=fields,
+        )
+        result = self._ingest.ingest(tx, ItemKind.STATEMENT, statement.signed.to_bytes())
+        if result.item is None:
+            raise ProtocolError(result.reason or RejectionReason.SUPERSEDED, result.detail)
+        resubmit.track_statement(tx, statement)
+        return result.item
+
+    def suspend_voting(self, tx: Transaction) -> None:
+        """Stop voting because the database may lack votes signed with this node's key."""
+        if tx.meta.get(RECOVERY_NONCE_KEY) is None:
+            tx.meta.set(RECOVERY_NONCE_KEY, self._env.random_bytes(16))
+            tx.meta.set_int(RECOVERY_REVISION_KEY, self._next_revision(tx))
+
+    def on_unknown_own_statement(self, tx: Transaction, statement: SignedStatement) -> None:
+        """Handle a statement signed with our key but missing locally, which indicates a restore from backup."""
+        tx.meta.set_int("last_revision", max(statement.revision, tx.meta.get_int("last_revision")))
+        if statement.kind in CONSENSUS_KINDS:
+            self.suspend_voting(tx)
+
+    def _step(self, tx: Transaction, output: ConsensusOutput) -> bool:
+        """Perform one step and return whether another may be possible."""
+        membership = self._ingest.membership
+        if membership is None or not membership.roster.is_member(self._member_id):
+            return False
+        ctx = ValidationContext(tx, membership, self._env.now_ms())
+        rounds = self._get_active_rounds(ctx)
+        for candidate in (self._rounds, rounds):
+            data = None if candidate is None else candidate.build_certificate()
+            if data is not None:
+                self._finalize(tx, data)
+                output.finalized_count += 1
+                return True
+        if self._publisher.phase is not PublisherPhase.READY or not self._publisher.can_sign(tx, membership):
+            return False
+        output.statements.extend(resubmit.resubmit_statements(tx, self.publish_statement))
+        if rounds is None or self._member_id not in rounds.base_state.tellers:
+            return False
+        if self._must_abstain(tx, rounds):
+            return self._announce_return(ctx, rounds, output)
+        items = self.ballot_counter.publish_ballot_lists(ctx, self._member_id)
+        if items:
+            output.statements.extend(items)
+            return True
+        return self._vote_or_propose(ctx, rounds, output)
+
+    def _get_active_rounds(self, ctx: ValidationContext) -> ConsensusRounds | None:
+        """Return the rounds in which tellers vote now, or None during the handover to replacement tellers."""
+        rounds = self._sync_rounds(ctx)
+        chain = [
+            rounds.base_state,
+            *(rounds.get_state_after(block.block_id) for block in rounds.get_unfinalized_blocks()),
+        ]
+        calls = [find_reconvene_quorum(ctx.tx, state) for state in chain]
+        last = calls[-1]
+        if last is not None and last.can_new_tellers_start(ctx.now_ms):
+            return self._get_recovery_rounds(ctx, rounds, last)
+        self._ingest.reconvened_state = None
+        return (
+            None if any(quorum is not None and quorum.must_old_tellers_stop(ctx.now_ms) for quorum in calls) else rounds
+        )
+
+    def _get_recovery_rounds(
+        self, ctx: ValidationContext, rounds: ConsensusRounds, calls: ReconveneQuorum
+    ) -> ConsensusRounds | None:
+        """Return the rounds of the replacement tellers, rebuilt if the parent or the callers have changed."""
+        if self._recovery_rounds is None or (
+            self._recovery_rounds.base_state.block_id,
+            self._recovery_rounds.callers,
+        ) != (
+            rounds.parent.block_id,
+            calls.callers,
+        ):
+            try:
+                base_state = block_validation.apply_reconvene(
+                    rounds.parent, calls.calls, ctx.now_ms, self._make_block_context(ctx)
+                )
+            except ProtocolError as error:
+                log.info("the members cannot reconvene yet: %s", error)
+                return None
+            self._recovery_rounds = ConsensusRounds(
+                base_state,
+                self._make_block_context(ctx),
+                self._member_id,
+                unfinalized=rounds.get_unfinalized_blocks(),
+                calls=calls.calls,
+            )
+            self._recovery_rounds.add_statements(
+                [statements.decode_statement(item.data) for item in ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC)]
+            )
+        self._ingest.reconvened_state = self._recovery_rounds.base_state
+        return self._recovery_rounds
+
+    def _vote_or_propose(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
+        """Sign the next vote or block proposal if one is due."""
+        steady_ms = self._env.monotonic_ms()
+        # A quorum of reconvene calls requires a block: either the old tellers prove liveness or their replacements
+        # start.
+        has_reconvene_quorum = bool(rounds.calls) or find_reconvene_quorum(ctx.tx, rounds.parent) is not None
+        is_pending = (
+            self._has_pending_actions(ctx, rounds)
+            or has_reconvene_quorum
+            or self._get_deadlines_ms(rounds.parent)[0] <= ctx.now_ms
+        )
+        vote = rounds.simplex.next_vote(
+            steady_ms, is_pending=is_pending, can_accept=partial(self._can_accept, ctx, rounds)
+        )
+        if vote is not None:
+            fields: dict[str, Any] = {"teller_epoch": rounds.base_state.teller_epoch, "slot": vote.slot}
+            if vote.kind is not VoteKind.SKIP:
+                fields["page"] = vote.block_id
+            output.statements.append(self.publish_statement(ctx.tx, vote.kind.value, fields))
+            return True
+        parent, slot = rounds.parent, rounds.simplex.slot
+        if slot in rounds.proposed_slots or not rounds.simplex.can_propose(steady_ms, is_pending=is_pending):
+            return False
+        must_be_empty = (
+            rounds.simplex.is_teller_change_pending() or len(rounds.get_unfinalized_blocks()) >= MAX_UNFINALIZED_BLOCKS
+        )
+        # Select again: an action that was valid a moment ago may have expired.
+        actions = [] if must_be_empty else self._select_actions(ctx, rounds)
+        block_context = ctx.membership.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
+        fields = block_validation.build_block(parent, rounds.base_state, slot, actions, ctx.now_ms, block_context)
+        output.statements.append(self.publish_statement(ctx.tx, statements.BLOCK, fields))
+        return True
+
+    def _sync_rounds(self, ctx: ValidationContext) -> ConsensusRounds:
+        """Return the rounds after the latest finalized block, updated with newly stored statements."""
+        if self._rounds is None or self._rounds.base_state is not ctx.roster:
+            base_state = ctx.roster
+            self._rounds = ConsensusRounds(base_state, self._make_block_context(ctx), self._member_id)
+            self._recovery_rounds = None
+            self._last_seq = 0
+        new_items = ctx.tx.gossip_items.list_by_topic(CONSENSUS_TOPIC, after=self._last_seq)
+        if new_items:
+            self._last_seq = new_items[-1].seq
+            new_statements = [statements.decode_statement(item.data) for item in new_items]
+            self._rounds.add_statements(new_statements)
+            if self._recovery_rounds is not None:
+                self._recovery_rounds.add_statements(new_statements)
+        return self._rounds
+
+    def _make_block_context(self, ctx: ValidationContext) -> BlockContext:
+        """Return the validation context for proposals. Identities are resolved lazily because keys can change."""
+        return BlockContext(
+            lambda member_id: self._get_membership().get_identity(member_id),
+            self.ballot_counter.make_ballot_lookup(ctx),
+        )
+
+    def _has_pending_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> bool:
+        """Return whether any action is ready for a block. Cached until a statement arrives or a deadline passes."""
+        is_due = [
+            deadline_ms <= max(ctx.now_ms, rounds.parent.time_ms)
+            for deadline_ms in self._get_deadlines_ms(rounds.parent)
+        ]
+        cache_key = (rounds.parent.block_id, self._ingest.change_count, is_due, len(rounds.simplex.evidence))
+        if self._mempool_cache[0] != cache_key:
+            self._mempool_cache = cache_key, bool(self._select_actions(ctx, rounds))
+        return self._mempool_cache[1]
+
+    def _select_actions(self, ctx: ValidationContext, rounds: ConsensusRounds) -> list[Action]:
+        """Return the actions for the next block."""
+        block_context = ctx.membership.build_block_context(self.ballot_counter.make_ballot_lookup(ctx))
+        now_ms = max(ctx.now_ms, rounds.parent.time_ms)
+        state = scheduled_effects.begin_block(replace(rounds.parent, slot=rounds.simplex.slot, time_ms=now_ms))
+        return mempool.select_actions(
+            state,
+            mempool.iter_candidate_actions(
+                ctx, rounds.get_evidence(), partial(self.ballot_counter.iter_count_actions, ctx)
+            ),
+            block_context,
+        )
+
+    def _get_deadlines_ms(self, state: CoopState) -> tuple[int, int]:
+        """Return the times of the next scheduled effect and the next count. Cached: called for every statement."""
+        if self._deadline_cache[0] is not state:
+            self._deadline_cache = (
+                state,
+                (scheduled_effects.next_due_ms(state) or NEVER_MS, self.ballot_counter.next_count_ms(state)),
+            )
+        return self._deadline_cache[1]
+
+    def _can_accept(self, ctx: ValidationContext, rounds: ConsensusRounds, block_id: bytes) -> bool:
+        """Return whether a valid proposal also passes the checks that depend on this node's local state."""
+        block = rounds.get_block(block_id)
+        try:
+            block_validation.check_block_time(block, ctx.now_ms)
+        except ProtocolError:
+            return False
+        for action in block.actions:
+            if action["act"] == "key" and self._is_key_change_contested(ctx, action):
+                return False
+            if action["act"] == "count" and not self.ballot_counter.is_valid_count(ctx, action):
+                return False
+        return not block.actions or len(rounds.get_unfinalized_blocks(block.parent)) < MAX_UNFINALIZED_BLOCKS
+
+    def _is_key_change_contested(self, ctx: ValidationContext, action: Action) -> bool:
+        """Return whether a key change of equal priority conflicts with `action`, so that a vote must decide."""
+        identity = ctx.membership.get_identity(action["member"])
+        last_id = get_object_id(action["log"][-1])
+        return (
+            identity is not None
+            and identity.is_frozen
+            and all(statement.statement_id != last_id for statement in identity.log)
+        )
+
+    def _must_abstain(self, tx: Transaction, rounds: ConsensusRounds) -> bool:
+        """Return whether this teller may have signed votes that are missing locally."""
+        if len(rounds.base_state.tellers) <= MAX_UNANIMOUS_TELLERS:
+            if not self._publisher.has_synced_with_tellers(tx, rounds.base_state.tellers):
+                return True
+            tx.meta.set(RECOVERY_NONCE_KEY, None)  # The other tellers have returned all of our votes.
+        return tx.meta.get(RECOVERY_NONCE_KEY) is not None and not self._has_called_since_restore(tx, rounds.calls)
+
+    def _has_called_since_restore(self, tx: Transaction, calls: Iterable[SignedStatement]) -> bool:
+        """Return whether this node signed one of the reconvene `calls` after it was restored."""
+        restore_revision = tx.meta.get_int(RECOVERY_REVISION_KEY)
+        return any(call.member_id == self._member_id and call.revision > restore_revision for call in calls)
+
+    def _announce_return(self, ctx: ValidationContext, rounds: ConsensusRounds, output: ConsensusOutput) -> bool:
+        """Announce once that this teller was restored. Unanimous teller sets need no announcement."""
+        if len(rounds.base_state.tellers) > MAX_UNANIMOUS_TELLERS:
+            nonce = ctx.tx.meta.get(RECOVERY_NONCE_KEY)
+            announcements = ctx.iter_statements(statements.RETURN.encode(), statements.RETURN)
+            if all(
+                statement.member_id != self._member_id or statement.fields["nonce"] != nonce
+                for statement in announcements
+            ):
+                fields = {"slot": ctx.roster.slot, "nonce": nonce}
+                output.statements.append(self.publish_statement(ctx.tx, statements.RETURN, fields))
+        return False
+
+    def _finalize(self, tx: Transaction, data: bytes) -> None:
+        before, certificate = self._get_membership(), blocks.decode_certificate(data)
+        ctx = ValidationContext(tx, before, self._env.now_ms())
+        get_ballots = self.ballot_counter.make_ballot_lookup(ctx)
+        after = before.apply_certificate(certificate, get_ballots)
+        tx.blocks.append(after.roster.slot, after.roster.block_id, data)
+        for member_id, statement in after.roster.new_identity_statements:
+            self._ingest.store_identity(tx, member_id, statement)
+        self._ingest.membership, self._ingest.reconvened_state = after, None
+        for member_id in {member_id for member_id, _ in after.roster.new_identity_statements}:
+            if after.get_identity(member_id) != before.get_identity(member_id):
+                self._ingest.reverify_member(tx, member_id)
+        try:
+            state_proofs.update_epoch_path(tx, before.roster, after)
+        except InternalError:  # Only state proofs need this, so a failure must not halt the chain.
+            log.exception("the tellers of page %d cannot be shown to outsiders", after.roster.slot)
+        membership.save_snapshot_if_due(tx, after)
+        if self._confirms_return(tx, certificate):
+            tx.meta.set(RECOVERY_NONCE_KEY, None)
+        ctx = replace(ctx, membership=after)
+        old_entry, new_entry = before.roster.members.get(self._member_id), after.roster.members.get(self._member_id)
+        if old_entry is not None and new_entry is not None and old_entry.epoch < new_entry.epoch:
+            resubmit.queue_voided_statements(tx, new_entry.epoch)
+        pruning.archive_polls(ctx, certificate, get_ballots)
+        self.ballot_counter.prune_finished_counts(after.roster)
+        pruning.prune_statements(ctx, certificate, before.roster, self._member_id)
+
+    def _confirms_return(self, tx: Transaction, certificate: FinalityCertificate) -> bool:
+        """Return whether the certificate contains a statement that this teller signed after its restore."""
+        actions = (
+            action for block in certificate.blocks for action in block.actions if action["act"] == statements.RETURN
+        )
+        announcements = (statements.decode_statement(action["statement"]) for action in actions)
+        nonce = tx.meta.get(RECOVERY_NONCE_KEY)
+        is_back = any(
+            statement.member_id == self._member_id and statement.fields["nonce"] == nonce for statement in announcements
+        )
+        return is_back or self._has_called_since_restore(tx, certificate.calls)
+
+    @property
+    def _member_id(self) -> bytes:
+        return self._publisher.stream.member_id
+
+    def _get_membership(self) -> CoopMembership:
+        assert self._ingest.membership is not None
+        return self._ingest.membership
+
+    def _next_revision(self, tx: Transaction) -> int:
+        """Return a timestamp-based revision higher than any this node has used."""
+        revision = max(self._env.now_us(), tx.meta.get_int("last_revision") + 1)
+        tx.meta.set_int("last_revision", revision)
+        return revision

@@ -1,0 +1,90 @@
+"""Mempool: derives the actions for the next block from stored statements.
+
+An action that is invalid now or does not fit is skipped and reconsidered for the next block, so it never blocks others.
+See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+
+from coopnode.core.ingest.validators import ValidationContext
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import actions, statements
+from coopnode.protocol.governance.actions import Action
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_BLOCK_ACTIONS, MAX_STATEMENT_BYTES
+from coopnode.protocol.p2p.items import ItemKind
+
+MAX_ACTIONS_BYTES = MAX_STATEMENT_BYTES - 1_024
+"""Space for actions in a block; the rest is reserved for its other fields."""
+
+
+def select_actions(state: CoopState, candidates: Iterable[Action], block_context: BlockContext) -> list[Action]:
+    """Return the candidates that apply in sequence and fit in one block. `state` has its slot and time."""
+    selected: list[Action] = []
+    remaining_bytes = MAX_ACTIONS_BYTES
+    for action in candidates:
+        size = len(encode(action))
+        if size > remaining_bytes or len(selected) == MAX_BLOCK_ACTIONS:
+            continue
+        try:
+            after = actions.apply_actions([action], state, block_context)
+        except ProtocolError:
+            continue
+        if action["act"] == "attest" and after.attested == state.attested:
+            continue  # Already included in a block that is not finalized yet.
+        state = after
+        selected.append(action)
+        remaining_bytes -= size
+    return selected
+
+
+def iter_candidate_actions(
+    ctx: ValidationContext,
+    evidence: Iterable[tuple[SignedStatement, SignedStatement]],
+    get_count_actions: Callable[[], Iterable[Action]],
+) -> Iterator[Action]:
+    """Yield all candidate actions in priority order."""
+    yield from _iter_key_actions(ctx)
+    for kind in (statements.RETURN, statements.REACTIVATE, statements.LEAVE):
+        for statement in ctx.iter_statements(kind.encode(), kind):
+            yield {"act": kind, "statement": statement.signed.to_bytes()}
+    for first, second in evidence:
+        yield {"act": "evidence", "first": first.signed.to_bytes(), "second": second.signed.to_bytes()}
+    yield from get_count_actions()
+    for proposal in ctx.iter_statements(statements.PROPOSAL.encode(), statements.PROPOSAL):
+        yield {"act": "open", "proposal": proposal.signed.to_bytes(), "seconds": _get_valid_seconds(proposal, ctx)}
+    for application in ctx.iter_statements(statements.APPLICATION.encode(), statements.APPLICATION):
+        invitation = ctx.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
+        if invitation is not None:
+            yield {"act": "admit", "invitation": invitation, "application": application.signed.to_bytes()}
+    # One action per attestation, so that an expired one does not block the others.
+    for statement in ctx.iter_statements(statements.ATTESTATION.encode(), statements.ATTESTATION):
+        yield {"act": "attest", "attestations": [statement.signed.to_bytes()]}
+
+
+def _iter_key_actions(ctx: ValidationContext) -> Iterator[Action]:
+    """Yield unrecorded key changes, up to the first fork that needs a vote."""
+    for entry in ctx.roster.members.values():
+        identity = ctx.membership.get_identity(entry.member_id)
+        if identity is None or identity.current.statement_id == entry.identity_id:
+            continue
+        ids = [statement.statement_id for statement in identity.log]
+        if entry.identity_id in ids:
+            log = identity.log[ids.index(entry.identity_id) + 1 :][:8]
+            yield {"act": "key", "member": entry.member_id, "log": [statement.signed.to_bytes() for statement in log]}
+
+
+def _get_valid_seconds(proposal: SignedStatement, ctx: ValidationContext) -> list[bytes]:
+    """Return only the valid seconds, because an invalid one would invalidate the action."""
+    seconds = ctx.iter_statements(proposal.statement_id, statements.SECOND)
+    valid_seconds = [
+        second
+        for second in seconds
+        if second.member_id != proposal.member_id and ctx.roster.is_active(second.member_id)
+    ]
+    return [second.signed.to_bytes() for second in valid_seconds][:20]

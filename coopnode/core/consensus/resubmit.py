@@ -1,0 +1,61 @@
+"""Resubmission of pending statements after a key change.
+
+Recording a key change voids all pending statements signed with the old key, because that key may have been stolen. Only
+statements that this node remembers signing itself are signed again. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from coopnode.protocol.encoding import encode, unpack
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, INVITATION, PROPOSAL, SECOND, SignedStatement
+from coopnode.protocol.p2p.items import GossipItem
+from coopnode.storage import Transaction
+
+RESUBMITTED_KINDS = (PROPOSAL, INVITATION, SECOND, ATTESTATION, BALLOT)
+OWN_PENDING_KEY = "own_waiting"
+"""Key in `meta`: concatenated IDs of this node's pending statements."""
+RESUBMIT_QUEUE_KEY = "say_again"
+"""Key in `meta`: voided statements waiting to be signed again."""
+ID_BYTES = 32
+
+
+def track_statement(tx: Transaction, statement: SignedStatement) -> None:
+    """Record that this node signed the statement."""
+    if statement.kind in RESUBMITTED_KINDS:
+        pending_ids = [pending.statement_id for pending in _load_own_statements(tx)]
+        tx.meta.set(OWN_PENDING_KEY, b"".join([*pending_ids, statement.statement_id]))
+
+
+def queue_voided_statements(tx: Transaction, epoch: int) -> None:
+    """Queue our statements from before `epoch`, the first epoch of the new key, before they are pruned."""
+    voided = [statement.signed.to_bytes() for statement in _load_own_statements(tx) if statement.epoch < epoch]
+    tx.meta.set(RESUBMIT_QUEUE_KEY, encode(voided) if voided else None)
+
+
+def resubmit_statements(
+    tx: Transaction, publish: Callable[[Transaction, str, dict[str, Any]], GossipItem]
+) -> Iterator[GossipItem]:
+    """Sign each queued statement again, once, skipping those that are no longer valid."""
+    queued = tx.meta.get(RESUBMIT_QUEUE_KEY)
+    if queued is None:
+        return
+    tx.meta.set(RESUBMIT_QUEUE_KEY, None)
+    for statement in sorted(
+        map(statements.decode_statement, unpack(queued)), key=lambda entry: RESUBMITTED_KINDS.index(entry.kind)
+    ):
+        fields = {name: value for name, value in statement.fields.items() if name != "earlier"}
+        try:
+            yield publish(tx, statement.kind, fields)
+        except ProtocolError:
+            continue
+
+
+def _load_own_statements(tx: Transaction) -> list[SignedStatement]:
+    ids = tx.meta.get(OWN_PENDING_KEY) or b""
+    items = (tx.gossip_items.get_by_id(ids[offset : offset + ID_BYTES]) for offset in range(0, len(ids), ID_BYTES))
+    return [statements.decode_statement(item.data) for item in items if item is not None]

@@ -1,0 +1,250 @@
+"""Building state proofs for light clients.
+
+A proof of a block must first establish its tellers. To keep proofs small, the shortest known path is stored for each
+teller epoch: an earlier epoch whose tellers form a quorum on one of its blocks, plus that block. Each step is checked
+with the protocol's verifier before use. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from itertools import pairwise
+
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import InternalError, ProtocolError
+from coopnode.protocol.governance import blocks, state, state_proofs
+from coopnode.protocol.governance.blocks import FinalityCertificate
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep, StateProofVerifier
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES
+from coopnode.storage import Transaction
+from coopnode.storage.tables.blocks import TellerTermRow
+
+EpochPaths = Mapping[int, TellerTermRow]
+
+
+def build_state_proof(tx: Transaction, membership: CoopMembership, keys: Sequence[bytes]) -> bytes:
+    """Return a proof of the presence or absence of `keys` in the state after the latest block."""
+    paths, state = _load_epoch_paths(tx, membership), membership.roster
+    steps = _collect_steps(paths, paths[state.teller_epoch])
+    if steps and _step_reaches(steps[-1], state):
+        if (
+            steps[-1].certificate.blocks[0].block_id == state.block_id
+        ):  # Otherwise the verifier re-executes the step and learns the full state.
+            steps[-1] = replace(steps[-1], entries=(*steps[-1].entries, *state_proofs.prove_entries(state, keys)))
+    elif state.slot:
+        anchor, final_steps = _find_shortest_path(membership, paths, state, _load_certificate(tx, state), keys)
+        steps = [*_collect_steps(paths, anchor), *final_steps]
+    signers = {statement.member_id for step in steps for statement in step.certificate.finals}
+    # The verifier may also need to check objects signed by the members being proved.
+    signers.update(membership.identities.keys() & {key.removeprefix(MEMBER_PREFIX) for key in keys})
+    if any(
+        step.parent_state is not None for step in steps
+    ):  # Re-execution needs the identity of every member named in those blocks.
+        signers.update(membership.identities)
+    genesis_ids = {statement.statement_id for founder in membership.genesis.founders for statement in founder.log}
+    log = {
+        statement.statement_id: statement
+        for member_id in sorted(signers)
+        for statement in _get_identity_statements(membership, member_id)
+    }
+    extra_statements = [
+        statement.signed.to_bytes() for statement_id, statement in log.items() if statement_id not in genesis_ids
+    ]
+    return state_proofs.encode_state_proof(membership.genesis.bundle, extra_statements, steps)
+
+
+def update_epoch_path(tx: Transaction, before: CoopState, membership: CoopMembership) -> None:
+    """Store the proof path to the current tellers if it is the first or a shorter one.
+
+    Call after appending the latest block. `before` is the state that preceded it.
+    """
+    state, data = membership.roster, tx.blocks.get_by_slot(membership.roster.slot)
+    assert data is not None
+    full_certificate = blocks.decode_certificate(data)
+    if full_certificate.calls:
+        paths = _load_epoch_paths(tx, membership)
+        anchor, steps = (
+            _find_shortest_path(membership, paths, before, _load_certificate(tx, before), ())
+            if before.slot
+            else (paths[0], [])
+        )
+        # Verifiers that do not execute actions need a proof of the resulting tellers.
+        teller_keys = (
+            (TELLERS_KEY, *(MEMBER_PREFIX + teller for teller in state.tellers))
+            if full_certificate.blocks[0].block_id == state.block_id
+            else ()
+        )
+        rows = tuple(before.rows()) if before.slot else ()
+        _store_path(
+            tx,
+            state,
+            anchor,
+            [*steps, StateProofStep(full_certificate, state_proofs.prove_entries(state, teller_keys), rows)],
+        )
+        return
+    certificate = _load_certificate(tx, state)
+    if before.slot and before.teller_epoch != state.teller_epoch:
+        # These finalize votes also prove the parent block, which may give a shorter path to the parent's tellers.
+        parent = _load_certificate(tx, before).blocks[0]
+        _store_if_shorter(
+            tx, membership, before, FinalityCertificate((parent, *full_certificate.blocks), full_certificate.finals)
+        )
+    paths = _load_epoch_paths(tx, membership)
+    stored = paths.get(state.teller_epoch)
+    if stored is not None and _has_key_replaced_by_vote(before, membership):
+        # The stored path ends before this key change, without which later signatures would not verify.
+        step = _build_step(certificate, state, _replay_path(membership, paths, stored), ())
+        _store_path(tx, state, paths[stored.base_epoch], [*_decode_steps(stored.proof_steps), step])
+    else:
+        _store_if_shorter(tx, membership, state, certificate)
+
+
+def _store_if_shorter(
+    tx: Transaction, membership: CoopMembership, state: CoopState, certificate: FinalityCertificate
+) -> None:
+    """Store the path through `certificate` to the tellers of `state` unless a shorter one exists."""
+    paths = _load_epoch_paths(tx, membership)
+    stored = paths.get(state.teller_epoch)
+    min_size = len(_encode_steps([StateProofStep(certificate)]))
+    if stored is not None and all(
+        path.proof_size + min_size >= stored.proof_size for path in _find_anchors(paths, certificate, state)
+    ):
+        return
+    anchor, steps = _find_shortest_path(membership, paths, state, certificate, ())
+    if stored is None or anchor.proof_size + len(_encode_steps(steps)) < stored.proof_size:
+        _store_path(tx, state, anchor, steps)
+
+
+def _find_shortest_path(
+    membership: CoopMembership,
+    paths: EpochPaths,
+    state: CoopState,
+    certificate: FinalityCertificate,
+    keys: Iterable[bytes],
+) -> tuple[TellerTermRow, list[StateProofStep]]:
+    """Return the best anchor epoch and the step from it that proves `keys` in `state`."""
+    for anchor in _find_anchors(paths, certificate, state):
+        verifier = _replay_path(membership, paths, anchor)
+        step = _build_step(certificate, state, verifier, keys)
+        try:
+            verifier.apply_step(step)
+        except ProtocolError:  # A signer's key has since been replaced by vote.
+            continue
+        return anchor, [step]
+    raise InternalError("the tellers of this page are not known from the pages before")
+
+
+def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: CoopState) -> list[TellerTermRow]:
+    """Return the epochs whose tellers form a quorum on `certificate`, shortest path first."""
+    signing_epoch, signers = certificate.blocks[-1].teller_epoch, {final.member_id for final in certificate.finals}
+    anchors = []
+    for path in paths.values():
+        tellers = _split_member_ids(path.tellers)
+        is_provable = signing_epoch in (path.teller_epoch, state.teller_epoch)
+        if is_provable and len(signers & tellers) >= quorum_size(len(tellers)):
+            anchors.append(path)
+    return sorted(anchors, key=lambda candidate: (candidate.proof_size, candidate.teller_epoch))
+
+
+def _build_step(
+    certificate: FinalityCertificate, state: CoopState, verifier: StateProofVerifier, keys: Iterable[bytes]
+) -> StateProofStep:
+    """Return the step to the block of `state`, including any teller entries that the verifier lacks."""
+    proof_keys = [*keys]
+    if verifier.teller_epoch != state.teller_epoch:
+        proof_keys.append(TELLERS_KEY)
+    for teller in state.tellers:
+        if verifier.recorded_identities.get(teller) != state.members[teller].identity_id:
+            proof_keys.append(MEMBER_PREFIX + teller)
+    return StateProofStep(certificate, state_proofs.prove_entries(state, dict.fromkeys(proof_keys)))
+
+
+def _step_reaches(step: StateProofStep, state: CoopState) -> bool:
+    """Return whether the step ends at the block of `state`."""
+    blocks = step.certificate.blocks[:1] if step.parent_state is None else step.certificate.blocks
+    return any(block.block_id == state.block_id for block in blocks)
+
+
+def _load_certificate(tx: Transaction, state: CoopState) -> FinalityCertificate:
+    """Return a certificate that starts at the block of `state` and includes the descendants that finalized it."""
+    data = tx.blocks.get_by_slot(state.slot)
+    assert data is not None
+    certificate = blocks.decode_certificate(data)
+    index = next(index for index, block in enumerate(certificate.blocks) if block.block_id == state.block_id)
+    return FinalityCertificate(certificate.blocks[index:], certificate.finals)
+
+
+def _has_key_replaced_by_vote(before: CoopState, membership: CoopMembership) -> bool:
+    """Return whether the latest block gave a teller a key that their previous keys did not authorize."""
+    for member_id in membership.roster.tellers:
+        identity_id = membership.roster.members[member_id].identity_id
+        if member_id not in before.members or before.members[member_id].identity_id == identity_id:
+            continue
+        for earlier, later in pairwise(membership.identities[member_id].log):
+            if later.statement_id == identity_id and not _is_authorized_successor(later, earlier):
+                return True
+    return False
+
+
+def _is_authorized_successor(later: IdentityStatement, earlier: IdentityStatement) -> bool:
+    try:
+        identity.get_signer_priority(later, earlier)
+    except ProtocolError:
+        return False
+    return True
+
+
+def _load_epoch_paths(tx: Transaction, membership: CoopMembership) -> dict[int, TellerTermRow]:
+    """Return the proof paths by teller epoch. Epoch 0 is defined by the genesis."""
+    tellers = state.create_genesis_state(membership.genesis).tellers
+    return {0: TellerTermRow(0, 0, 0, b"".join(tellers), _encode_steps([]))} | tx.blocks.get_terms()
+
+
+def _collect_steps(paths: EpochPaths, anchor: TellerTermRow) -> list[StateProofStep]:
+    """Return the steps from the genesis to the tellers of an epoch."""
+    steps = _decode_steps(anchor.proof_steps)
+    while anchor.base_epoch != anchor.teller_epoch:
+        anchor = paths[anchor.base_epoch]
+        steps = [*_decode_steps(anchor.proof_steps), *steps]
+    return steps
+
+
+def _replay_path(membership: CoopMembership, paths: EpochPaths, anchor: TellerTermRow) -> StateProofVerifier:
+    """Return a verifier that has followed the path to the tellers of an epoch."""
+    verifier = StateProofVerifier(
+        membership.genesis,
+        {member_id: _get_identity_statements(membership, member_id) for member_id in membership.identities},
+    )
+    for step in _collect_steps(paths, anchor):
+        verifier.apply_step(step)
+    return verifier
+
+
+def _get_identity_statements(membership: CoopMembership, member_id: bytes) -> list[IdentityStatement]:
+    """Return a member's identity statements, including losing forks whose keys may have signed blocks."""
+    return [*membership.identities[member_id].log, *membership.identities[member_id].branches]
+
+
+def _store_path(tx: Transaction, state: CoopState, anchor: TellerTermRow, steps: Sequence[StateProofStep]) -> None:
+    packed = _encode_steps(steps)
+    size = len(packed) + (0 if anchor.teller_epoch == state.teller_epoch else anchor.proof_size)
+    path = TellerTermRow(state.teller_epoch, anchor.teller_epoch, size, b"".join(state.tellers), packed)
+    tx.blocks.save_term(path)
+
+
+def _encode_steps(steps: Sequence[StateProofStep]) -> bytes:
+    return encode(state_proofs.steps_to_rows(steps))
+
+
+def _decode_steps(data: bytes) -> list[StateProofStep]:
+    return state_proofs.parse_steps(decode(data, MAX_MESSAGE_BYTES))
+
+
+def _split_member_ids(joined: bytes) -> frozenset[bytes]:
+    return frozenset(joined[offset : offset + MEMBER_ID_BYTES] for offset in range(0, len(joined), MEMBER_ID_BYTES))

@@ -1,0 +1,272 @@
+"""Official counting of polls from the tellers' ballot lists.
+
+There is no shared clock, so each teller lists the ballots it held when the poll closed by its own clock. A ballot
+counts if enough lists support it; that rule is in `ballot_lists`. See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from coopnode.core.ingest.validators import ValidationContext, get_ballot_list_time_ms
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import ballot_lists, statements
+from coopnode.protocol.governance.actions import Action
+from coopnode.protocol.governance.actions.context import BallotLookup
+from coopnode.protocol.governance.actions.voting import build_count_action, is_countable
+from coopnode.protocol.governance.ballot_lists import BallotList, BallotRef
+from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import BALLOT, BALLOT_LIST, EXHIBIT, SignedStatement
+from coopnode.protocol.limits import MAX_STATEMENT_BYTES
+from coopnode.protocol.p2p.items import GossipItem
+from coopnode.storage import Transaction
+
+NEVER_MS = 2**62
+MAX_EXHIBIT_BYTES = MAX_STATEMENT_BYTES - 512
+MAX_CACHED_COUNTS = 16
+"""Count actions cached per poll; the engine requests them on every step."""
+PublishStatement = Callable[[Transaction, str, dict[str, Any]], GossipItem]
+
+
+@dataclass(slots=True)
+class BallotBox:
+    """Ballots (including superseded ones) and ballot lists for one count of one poll."""
+
+    seq: int = 0
+    members: object = None
+    """Roster that the ballots were validated against. A key change voids ballots cast with the old key."""
+    timely_ids: set[bytes] = field(default_factory=set)
+    """IDs of the ballots received before this node published its list."""
+    ballots: dict[bytes, SignedStatement] = field(default_factory=dict)
+    """Timely ballots and those exhibited by other tellers, by ID."""
+    ballot_refs: dict[bytes, BallotRef | None] = field(default_factory=dict)
+    """The same ballots as `BallotRef`; None for those that cannot count."""
+    list_statements: list[SignedStatement] = field(default_factory=list)
+    lists: dict[bytes, BallotList] = field(default_factory=dict)
+    """Complete ballot lists by teller."""
+    exhibited_ids: set[bytes] = field(default_factory=set)
+    """IDs of the ballots that a teller has exhibited."""
+    count_actions: dict[frozenset[tuple[bytes, bytes]], Action] = field(default_factory=dict)
+    """Cached count actions, keyed by the set of (teller, list hash)."""
+
+
+class BallotCounter:
+    """Tracks all counts in progress. All state is a cache of the database."""
+
+    def __init__(self, publish: PublishStatement) -> None:
+        self._publish = publish
+        self._ballot_boxes: dict[tuple[bytes, int], BallotBox] = {}
+
+    def reset_cache(self) -> None:
+        """Drop all cached state."""
+        self._ballot_boxes.clear()
+
+    def prune_finished_counts(self, state: CoopState) -> None:
+        """Drop cached state of counts that are already in the chain."""
+        due = {(poll.poll_id, poll.count_index) for poll in state.polls.values() if poll.due_ms is not None}
+        self._ballot_boxes = {key: ballot_box for key, ballot_box in self._ballot_boxes.items() if key in due}
+
+    def next_count_ms(self, state: CoopState) -> int:
+        """Return the wall-clock time at which the next count begins."""
+        due = (get_ballot_list_time_ms(poll, state) for poll in state.polls.values() if poll.due_ms is not None)
+        return min(due, default=NEVER_MS)
+
+    def publish_ballot_lists(self, ctx: ValidationContext, own_id: bytes) -> list[GossipItem]:
+        """Publish this teller's ballot lists and exhibit the ballots that other tellers' lists lack."""
+        items: list[GossipItem] = []
+        for poll in self._get_due_polls(ctx):
+            ballot_box = self._load_ballot_box(ctx, poll)
+            own_list = ballot_box.lists.get(own_id)
+            # A restored database may lack ballots from its own list. Other tellers exhibit whatever the new list omits.
+            if own_list is None or ballot_lists.find_missing_ballots(own_list, ballot_box.ballot_refs):
+                # If our earlier list is no longer complete, its base list has changed and may change again, so use no
+                # base.
+                bases = (
+                    ()
+                    if any(statement.member_id == own_id for statement in ballot_box.list_statements)
+                    else ballot_box.lists.values()
+                )
+                items.extend(self._publish_list(ctx, poll, ballot_box, bases))
+                continue
+            others = [
+                set(ballot_list.ids)
+                for teller, ballot_list in ballot_box.lists.items()
+                if teller != own_id and ballot_list != own_list
+            ]
+            unlisted_ids = {
+                ballot_id for ballot_id in own_list.ids for other in others if ballot_id not in other
+            } - ballot_box.exhibited_ids
+            items.extend(self._publish_exhibits(ctx, poll, ballot_box, sorted(unlisted_ids)))
+        return items
+
+    def iter_count_actions(self, ctx: ValidationContext) -> Iterator[Action]:
+        """Yield a count action for each due poll that has a quorum of lists whose ballots are all available.
+
+        Tellers that changed their list are left out if a quorum remains. Otherwise they could keep changing it and
+        prevent agreement.
+        """
+        needed = quorum_size(len(ctx.roster.tellers))
+        for poll in self._get_due_polls(ctx):
+            ballot_box = self._load_ballot_box(ctx, poll)
+            lists = {
+                teller: ballot_list
+                for teller, ballot_list in ballot_box.lists.items()
+                if not ballot_lists.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
+            }
+            versions = {(statement.member_id, statement.fields["whole"]) for statement in ballot_box.list_statements}
+            version_counts = Counter(teller for teller, _ in versions)
+            stable_lists = {teller: ballot_list for teller, ballot_list in lists.items() if version_counts[teller] == 1}
+            if len(stable_lists) >= needed:
+                lists = stable_lists
+            if len(lists) >= needed:
+                yield self._build_count_action(ctx, poll, ballot_box, lists)
+
+    def is_valid_count(self, ctx: ValidationContext, action: Action) -> bool:
+        """Return whether the lists named by a count action are available, form a quorum and produce it."""
+        poll = ctx.roster.polls.get(action["poll"])
+        if poll is None or poll.count_index != action["moment"]:
+            return False
+        ballot_box = self._load_ballot_box(ctx, poll)
+        lists = self._get_named_lists(ballot_box, action)
+        if lists is None or len(lists) < quorum_size(len(ctx.roster.tellers)):
+            return False
+        return self._build_count_action(ctx, poll, ballot_box, lists) == action
+
+    def make_ballot_lookup(self, ctx: ValidationContext) -> BallotLookup:
+        """Return a function that finds the ballots of a count action, or None if some are missing."""
+
+        def find_ballots(action: Action) -> list[SignedStatement] | None:
+            poll = ctx.roster.polls.get(action["poll"])
+            if poll is None:
+                return None
+            ballot_box = self._load_ballot_box(ctx, poll)
+            lists = self._get_named_lists(ballot_box, action)
+            if lists is None:  # A node that missed the lists often still has the right ballots.
+                ballots = _select_counted_ballots(ballot_box, [ballot_lists.make_ballot_list(ballot_box.timely_ids)], 1)
+            else:
+                ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.roster.tellers))
+            return (
+                ballots
+                if ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, ballots)) == action["ballots"]
+                else None
+            )
+
+        return find_ballots
+
+    def _get_due_polls(self, ctx: ValidationContext) -> list[PollState]:
+        return [
+            poll
+            for poll in ctx.roster.polls.values()
+            if poll.due_ms is not None and get_ballot_list_time_ms(poll, ctx.roster) <= ctx.now_ms
+        ]
+
+    def _load_ballot_box(self, ctx: ValidationContext, poll: PollState) -> BallotBox:
+        """Return the ballot box for the poll's current count, updated with newly stored statements."""
+        key = (poll.poll_id, poll.count_index)
+        ballot_box = self._ballot_boxes.setdefault(key, BallotBox())
+        if ballot_box.members is not ctx.roster.members:
+            ballot_box.members = ctx.roster.members
+            ballot_box.count_actions.clear()
+            for ballot in ballot_box.ballots.values():
+                self._add_ballot(ctx, poll, ballot_box, ballot)
+        previous_count = len(ballot_box.list_statements)
+        for item in ctx.tx.gossip_items.list_by_topic(poll.poll_id, after=ballot_box.seq):
+            ballot_box.seq = item.seq
+            statement = statements.decode_statement(item.data)
+            if statement.kind == BALLOT:
+                ballot_box.timely_ids.add(statement.statement_id)
+                self._add_ballot(ctx, poll, ballot_box, statement)
+            elif statement.kind == BALLOT_LIST and statement.fields["moment"] == poll.count_index:
+                ballot_box.list_statements.append(statement)
+            elif statement.kind == EXHIBIT and statement.fields["moment"] == poll.count_index:
+                self._add_exhibit(ctx, poll, ballot_box, statement)
+        if len(ballot_box.list_statements) > previous_count:
+            ballot_box.lists = ballot_lists.assemble_ballot_lists(ballot_box.list_statements, ctx.roster.tellers)
+        return ballot_box
+
+    def _add_ballot(
+        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, ballot: SignedStatement
+    ) -> None:
+        ballot_box.ballots[ballot.statement_id] = ballot
+        ballot_box.ballot_refs[ballot.statement_id] = (
+            ballot_lists.make_ballot_ref(ballot) if is_countable(ballot, poll, ctx.roster) else None
+        )
+
+    def _add_exhibit(
+        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, statement: SignedStatement
+    ) -> None:
+        for data in statement.fields["ballots"]:
+            try:
+                ballot = statements.decode_statement_as(data, BALLOT)
+                statements.verify_author(ballot, ctx.roster.coop_id, ctx.membership.get_identity)
+            except ProtocolError:
+                continue
+            if ballot.fields["proposal"] == poll.poll_id:
+                self._add_ballot(ctx, poll, ballot_box, ballot)
+                ballot_box.exhibited_ids.add(ballot.statement_id)
+
+    def _publish_list(
+        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, bases: Iterable[BallotList]
+    ) -> Iterator[GossipItem]:
+        """Publish the list of timely ballots. Later ballots are deferred with reason `being_counted`."""
+        ids = ballot_lists.select_latest_ballot_ids(
+            filter(None, map(ballot_box.ballot_refs.get, sorted(ballot_box.timely_ids)))
+        )
+        for fields in ballot_lists.encode_list_parts(ids, bases, poll=poll.poll_id, count_index=poll.count_index):
+            yield self._publish(ctx.tx, BALLOT_LIST, fields)
+
+    def _publish_exhibits(
+        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, ids: Iterable[bytes]
+    ) -> Iterator[GossipItem]:
+        parts: list[list[bytes]] = []
+        remaining_bytes = 0
+        for ballot_id in ids:
+            data = ballot_box.ballots[ballot_id].signed.to_bytes()
+            if len(data) + 8 > remaining_bytes:
+                parts.append([])
+                remaining_bytes = MAX_EXHIBIT_BYTES
+            parts[-1].append(data)
+            remaining_bytes -= len(data) + 8
+        for part, ballots in enumerate(parts, len(ballot_box.exhibited_ids)):
+            fields = {"poll": poll.poll_id, "moment": poll.count_index, "part": part % 256, "ballots": ballots}
+            yield self._publish(ctx.tx, EXHIBIT, fields)
+
+    def _get_named_lists(self, ballot_box: BallotBox, action: Action) -> dict[bytes, BallotList] | None:
+        """Return the lists named by a count action, or None if a list or one of its ballots is missing."""
+        lists = {}
+        for teller, list_hash in action["lists"]:
+            ballot_list = ballot_box.lists.get(teller)
+            if (
+                ballot_list is None
+                or ballot_list.list_hash != list_hash
+                or ballot_lists.find_missing_ballots(ballot_list, ballot_box.ballot_refs)
+            ):
+                return None
+            lists[teller] = ballot_list
+        return lists
+
+    def _build_count_action(
+        self, ctx: ValidationContext, poll: PollState, ballot_box: BallotBox, lists: dict[bytes, BallotList]
+    ) -> Action:
+        cache_key = frozenset((teller, ballot_list.list_hash) for teller, ballot_list in lists.items())
+        if cache_key not in ballot_box.count_actions:
+            if len(ballot_box.count_actions) == MAX_CACHED_COUNTS:
+                ballot_box.count_actions.clear()
+            ballots = _select_counted_ballots(ballot_box, lists.values(), len(ctx.roster.tellers))
+            ballot_box.count_actions[cache_key] = build_count_action(poll, sorted(cache_key), ballots)
+        return ballot_box.count_actions[cache_key]
+
+
+def _select_counted_ballots(
+    ballot_box: BallotBox, lists: Iterable[BallotList], teller_count: int
+) -> list[SignedStatement]:
+    """Return the ballots that count according to `lists`, ordered by voter."""
+    return [
+        ballot_box.ballots[ballot.ballot_id]
+        for ballot in ballot_lists.select_ballots(lists, ballot_box.ballot_refs, teller_count).counted
+    ]

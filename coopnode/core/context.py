@@ -1,0 +1,491 @@
+"""The node's state without networking: database, keys, rules and member actions.
+
+Synchronous and free of sockets. The CLI uses it directly when no node is running; a running node calls it on the writer
+thread and sends the resulting `PostCommit`.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from coopnode import __version__
+from coopnode.common import config as config_module
+from coopnode.common.config import NodeConfig
+from coopnode.common.data_dir import DataDirectory, DirectoryLock
+from coopnode.common.environment import Environment
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.replica_config import ReplicaScope
+from coopnode.core import charter_presets, keystore, membership, sequence_gaps
+from coopnode.core.consensus.engine import ConsensusEngine
+from coopnode.core.ingest.pipeline import DEFERRED_KEY, IngestPipeline, IngestResult, IngestStatus, get_head_slot
+from coopnode.core.membership import CoopMembership
+from coopnode.core.post_commit import PostCommit  # re-exported for callers of NodeContext
+from coopnode.core.publisher import CatalogPublisher, PublisherPhase
+from coopnode.core.replica_scope import ReplicaScopeResolver
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.quota import (
+    AuthorQuota,
+    AuthorRateLimiter,
+    QuotaCost,
+    QuotaTier,
+    get_head_cost,
+    get_quota,
+    get_quota_tier,
+)
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
+from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import blocks, invitation, statements
+from coopnode.protocol.governance.invitation import InvitationCode
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.limits import MAX_DELTA_OPS
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.storage import Database, Transaction, disk_reserve, open_database
+
+P = ParamSpec("P")
+T = TypeVar("T")
+LAST_VERSION_KEY = "run_by"
+"""Key in `meta`: the software version that last opened this data directory."""
+DAY_MS = 24 * 3600 * 1000
+NO_MESSAGING_FIELDS: Mapping[str, Any] = {"relays": []}
+"""Messaging fields in the contact statement of a node that accepts no direct messages."""
+
+
+class NodeContext:
+    """An open data directory and the services that operate on it."""
+
+    def __init__(
+        self,
+        data_dir: DataDirectory,
+        keys: keystore.MemberKeys,
+        config: NodeConfig,
+        env: Environment,
+        database: Database,
+    ) -> None:
+        self.data_dir = data_dir
+        self.keys = keys
+        self.config = config
+        self.env = env
+        self.database = database
+        self.member_id = keys.identity.member_id
+        self.scope_resolver = ReplicaScopeResolver(self.member_id, config)
+        self.ingest = IngestPipeline(self.member_id, env.now_ms)
+        self.publisher = CatalogPublisher(data_dir, keys, env)
+        self.consensus = ConsensusEngine(self.ingest, self.publisher, env)
+        self.publish_due_ms: int | None = None
+        """Monotonic time at which edits held back by our quota may be published."""
+        self.consensus_due_ms: int | None = None
+        """Monotonic time at which the consensus engine must run next."""
+        self.exhausted_bucket = ""
+        """The quota bucket that pending edits wait for: the name of a quota cost field."""
+        self._quotas: tuple[CoopState | None, dict[QuotaTier, AuthorQuota]] = (None, {})
+        self._account: AuthorRateLimiter | None = None
+        self._was_member = False
+        """Whether we were a member at the last `process_pending` call."""
+        if keys.signing_seed:
+            database.write(self._start)
+        else:  # read-only: another process holds the data directory
+            database.read(self.reload)
+
+    def reload(self, tx: Transaction) -> None:
+        """Reload the co-op state that another process has written."""
+        self.ingest.membership = membership.load_membership(tx)
+        self.resolve_scope(tx)
+
+    def _start(self, tx: Transaction) -> None:
+        self.ingest.membership = membership.load_membership(tx)
+        self.publisher.start(tx)
+        sequence_gaps.add_sequence_gap(tx, self.publisher.instance)
+        self._ingest_own_identity_log(tx)
+        version = __version__.encode()
+        if tx.meta.get(DEFERRED_KEY) is not None or tx.meta.get(LAST_VERSION_KEY) != version:
+            # Deferred items were lost with the previous process, and this version may accept items that another version
+            # rejected, so catch up with every peer from the start.
+            tx.meta.set(DEFERRED_KEY, None)
+            tx.meta.set(LAST_VERSION_KEY, version)
+            tx.peers.clear_cursors()
+        tx.pending_edits.begin_draft()
+        self.resolve_scope(tx)
+        self._was_member = self.is_member
+
+    @property
+    def scope(self) -> ReplicaScope:
+        """Which parts of other members' catalogs this node replicates."""
+        return self.scope_resolver.scope
+
+    def resolve_scope(self, tx: Transaction) -> bool:
+        """Resolve the replica settings against the roster and contacts; return whether the scope changed."""
+        return self.scope_resolver.resolve(tx, self.membership)
+
+    def _ingest_own_identity_log(self, tx: Transaction) -> None:
+        """Ingest own identity statements that reached the key file but not the database before a crash."""
+        if self.membership is None:
+            return
+        for data in self.keys.identity_log:
+            if self.ingest.ingest(tx, ItemKind.IDENTITY, data).status is IngestStatus.ACCEPTED:
+                tx.meta.set_int("own_epoch", identity.decode_identity_statement(data).epoch)
+
+    def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* in one transaction; on failure, roll back the in-memory state too."""
+        ingest_snapshot, publisher_snapshot, was_member = (
+            self.ingest.snapshot(),
+            self.publisher.snapshot(),
+            self._was_member,
+        )
+        keys = self.keys
+        try:
+            return self.database.write(function, *args, **kwargs)
+        except BaseException:
+            self.ingest.restore(ingest_snapshot)
+            self.publisher.restore(publisher_snapshot)
+            self._was_member = was_member
+            self.keys = self.publisher.keys = keys
+            self.consensus.reset_cache()
+            raise
+
+    @property
+    def membership(self) -> CoopMembership | None:
+        """The current view of the co-op, or None before creating or joining one."""
+        return self.ingest.membership
+
+    def require_membership(self) -> CoopMembership:
+        """Return the membership. Raises NodeError if this node belongs to no co-op."""
+        if self.ingest.membership is None:
+            raise NodeError(
+                "This node belongs to no co-op yet. Found one with `coopnode coop found NAME`, "
+                "or join one with `coopnode coop join INVITATION`."
+            )
+        return self.ingest.membership
+
+    @property
+    def is_member(self) -> bool:
+        """Whether this member is on the roster with this node's key."""
+        current_membership = self.ingest.membership
+        return (
+            current_membership is not None
+            and current_membership.roster.is_member(self.member_id)
+            and not self.publisher.is_awaiting_key_vote(current_membership)
+        )
+
+    def get_quota(self, member_id: bytes) -> AuthorQuota:
+        """Return a member's publishing quota under the current policy."""
+        roster = self.require_membership().roster
+        cached_roster, quotas = self._quotas
+        if cached_roster is not roster:
+            quotas = {tier: get_quota(roster.policy, tier) for tier in QuotaTier}
+            self._quotas = roster, quotas
+        return quotas[get_quota_tier(is_member=roster.is_member(member_id))]
+
+    # Incoming items
+
+    def ingest_items(
+        self, tx: Transaction, items: Sequence[tuple[ItemKind, bytes]]
+    ) -> tuple[list[IngestResult], PostCommit]:
+        """Validate and store items from peers, then process their consequences."""
+        results = [self.ingest.ingest(tx, kind, data) for kind, data in items]
+        for result in results:
+            if (
+                result.status is IngestStatus.ACCEPTED
+                and result.statement is not None
+                and result.statement.member_id == self.member_id
+            ):
+                self.consensus.on_unknown_own_statement(tx, result.statement)
+        post_commit = PostCommit()
+        self._handle_ingest_results(tx, results, post_commit)
+        post_commit.merge(self.process_pending(tx))
+        return results, post_commit
+
+    def import_blocks(
+        self, tx: Transaction, blocks: Iterable[bytes], identity_statements: Iterable[bytes]
+    ) -> tuple[PostCommit, ProtocolError | None]:
+        """Import finalized blocks, along with the identity statements needed to verify them.
+
+        Stops at the first invalid finality certificate and returns its error; earlier blocks stay imported.
+        """
+        post_commit, rejection = PostCommit(), None
+        for data in identity_statements:
+            self.ingest.ingest(tx, ItemKind.IDENTITY, data)
+        try:
+            for data in blocks:
+                post_commit.roster_changed = (
+                    self._import_certificate(tx, data, post_commit) or post_commit.roster_changed
+                )
+        except ProtocolError as error:
+            rejection = error
+        post_commit.merge(self.process_pending(tx))
+        return post_commit, rejection
+
+    def _import_certificate(self, tx: Transaction, certificate: bytes, post_commit: PostCommit) -> bool:
+        """Import one finality certificate; return whether it was new.
+
+        A member's later keys are deferred until a block admits the member, so deferred items are retried on failure.
+        """
+        try:
+            return self.consensus.import_certificate(tx, certificate)
+        except ProtocolError:
+            retried = self.ingest.retry_deferred(tx)
+            if not any(result.status is IngestStatus.ACCEPTED for result in retried):
+                raise
+            self._handle_ingest_results(tx, retried, post_commit)
+            return self.consensus.import_certificate(tx, certificate)
+
+    def process_pending(self, tx: Transaction) -> PostCommit:
+        """Run consensus, retry deferred items and publish pending edits."""
+        post_commit = PostCommit()
+        self.publisher.update_phase(tx, self.membership)
+        if self.publisher.may_have_voted:
+            self.publisher.may_have_voted = False
+            self.consensus.suspend_voting(tx)
+        if self.publisher.needs_rebroadcast:
+            self.publisher.needs_rebroadcast = False
+            post_commit.own_items.extend(self._load_own_statements(tx))
+        while True:
+            progress = self.consensus.advance(tx)
+            post_commit.own_items.extend(progress.statements)
+            post_commit.roster_changed = post_commit.roster_changed or progress.finalized_count > 0
+            self._handle_ingest_results(tx, self.ingest.retry_deferred(tx), post_commit)
+            if not progress.finalized_count:
+                break
+        if self.is_member and not self._was_member:  # readmitted: peers have dropped everything we published
+            post_commit.own_items.extend(
+                [*self._load_own_statements(tx), *map(_head_to_item, self.publisher.get_own_heads(tx))]
+            )
+        self._was_member = self.is_member
+        self.consensus_due_ms = self.consensus.next_deadline_ms()
+        self.publisher.update_phase(tx, self.membership)
+        post_commit.merge(self.publish(tx))
+        return post_commit
+
+    def _load_own_statements(self, tx: Transaction) -> list[GossipItem]:
+        own_statements = [
+            statements.decode_statement(item.data)
+            for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id)
+        ]
+        return [
+            GossipItem(ItemKind.STATEMENT, statement.slot, statement.signed.to_bytes(), self.member_id)
+            for statement in own_statements
+        ]
+
+    def _handle_ingest_results(self, tx: Transaction, results: Iterable[IngestResult], post_commit: PostCommit) -> None:
+        for result in results:
+            if result.status is not IngestStatus.ACCEPTED or result.item is None:
+                continue
+            post_commit.items.append(result.item)
+            statement = result.statement
+            if statement is not None and statement.kind == statements.CONTACT and "recall_ms" in statement.fields:
+                post_commit.recovery_requests.append((statement.member_id, statement.fields["recall_ms"]))
+            if result.head is not None:
+                if result.head.stream.member_id == self.member_id:
+                    self.publisher.handle_own_head(tx, result.head)
+                    if self.publisher.phase is PublisherPhase.BEHIND:
+                        post_commit.heads.append(result.head)
+                else:
+                    post_commit.heads.append(result.head)
+
+    # Publishing
+
+    def publish(self, tx: Transaction) -> PostCommit:
+        """Publish pending edits if it is safe to sign now."""
+        post_commit = PostCommit()
+        self.publish_due_ms = None
+        if self.publisher.phase is not PublisherPhase.READY or self.membership is None:
+            return post_commit
+        if not self.publisher.can_sign(tx, self.membership):
+            return post_commit
+        if self.publisher.get_own_head(tx) is None and not tx.pending_edits.get(PROFILE, PROFILE_KEY)[0]:
+            # Every member publishes its profile first, so having no head for a member always means that data is
+            # missing.
+            profile = records.encode_record(PROFILE, PROFILE_KEY, {"name": self.config.name})
+            tx.pending_edits.add([(PROFILE, PROFILE_KEY, profile)])
+        if self._is_over_quota(tx):
+            return post_commit  # the edits stay queued on disk; one later head will cover them all
+        for published in self.publisher.publish(tx, self.membership.coop_id):
+            self._get_own_account().force_consume(self.env.monotonic_ms(), get_head_cost(published.head))
+            post_commit.published.append(published)
+            post_commit.own_items.append(_head_to_item(published.head))
+        return post_commit
+
+    def _get_own_account(self) -> AuthorRateLimiter:
+        now_ms, quota = self.env.monotonic_ms(), self.get_quota(self.member_id)
+        if self._account is None:
+            self._account = AuthorRateLimiter(quota, now_ms)
+        self._account.set_quota(quota, now_ms)
+        return self._account
+
+    def _is_over_quota(self, tx: Transaction) -> bool:
+        """Return whether the next head must wait for quota. Peers would delay it anyway and skip intermediate heads."""
+        count = tx.pending_edits.count()
+        if not count:
+            return False
+        previous_head = self.publisher.get_own_head(tx)
+        size = 0 if previous_head is None else previous_head.record_bytes
+        cost = QuotaCost(heads=1, ops=count) if count <= MAX_DELTA_OPS else QuotaCost(heads=1, bytes=size)
+        now_ms, account = self.env.monotonic_ms(), self._get_own_account()
+        wait_ms = account.get_wait_ms(now_ms, cost)
+        if wait_ms:
+            self.publish_due_ms, self.exhausted_bucket = now_ms + wait_ms, account.get_limiting_bucket(now_ms, cost)
+        return wait_ms > 0
+
+    def mark_announced(self, post_commit: PostCommit) -> None:
+        """Write the high-water mark for the own heads in *post_commit*. They must not be sent before this."""
+        for published in post_commit.published:
+            self.database.read(self.publisher.mark_announced, published.head)
+
+    # Creating, inviting and joining
+
+    def create_coop(self, tx: Transaction, name: str, preset: charter_presets.CharterPreset) -> PostCommit:
+        """Create a co-op with this member as its only founder."""
+        if self.membership is not None:
+            raise NodeError(f"This node belongs to the co-op '{self.membership.roster.name}' already.")
+        identity = self.keys.identity
+        body = blocks.encode_genesis_body(
+            name=name,
+            founders=[self.member_id],
+            time_ms=self.env.now_ms(),
+            nonce=self.env.random_bytes(16),
+            policy=preset.policy,
+            charter={decision: rule.to_row() for decision, rule in preset.rules.items()},
+        )
+        bundle = blocks.encode_genesis_bundle(
+            body,
+            [blocks.sign_genesis(body, self.keys.signing_seed)],
+            [statement.signed.to_bytes() for statement in identity.log],
+        )
+        try:
+            self.import_genesis(tx, bundle, hashlib.sha256(body).digest())
+        except ProtocolError as error:
+            raise InvalidInputError(f"The co-op cannot be founded: {error.detail}.") from error
+        return self.process_pending(tx)
+
+    def import_genesis(self, tx: Transaction, bundle: bytes, coop_id: bytes) -> None:
+        """Verify and store the genesis bundle of *coop_id*, which comes from an invitation or from this node."""
+        genesis = blocks.verify_genesis(bundle, coop_id)
+        tx.meta.set("coop_id", coop_id)
+        tx.blocks.append(0, coop_id, bundle)
+        self.ingest.membership = membership.membership_from_genesis(genesis)
+        for founder in genesis.founders:
+            for statement in founder.log:
+                self.ingest.store_identity(tx, founder.member_id, statement)
+
+    def create_invitation(
+        self, tx: Transaction, uses: int, days: int, endpoints: Sequence[str]
+    ) -> tuple[str, PostCommit]:
+        """Sign an invitation and return its text form."""
+        current_membership = self.require_membership()
+        self.require_member()
+        item = self.consensus.publish_statement(
+            tx,
+            statements.INVITATION,
+            {
+                "nonce": self.env.random_bytes(16),
+                "until_ms": self.env.now_ms() + days * DAY_MS,
+                "uses": uses,
+            },
+        )
+        text = invitation.format_invitation(
+            InvitationCode(current_membership.coop_id, statements.decode_statement(item.data), tuple(endpoints))
+        )
+        return text, PostCommit(own_items=[item])
+
+    def create_application(
+        self, tx: Transaction, parsed_invitation: InvitationCode, *, associate: bool = False
+    ) -> bytes:
+        """Sign a membership application and store the invitation until we are admitted."""
+        statement = statements.sign_statement(
+            statements.APPLICATION,
+            member_id=self.member_id,
+            epoch=self.publisher.get_epoch(tx),
+            revision=self.env.now_us(),
+            coop_id=parsed_invitation.coop_id,
+            seed=self.keys.signing_seed,
+            fields={
+                "invitation": parsed_invitation.statement.slot,
+                "name": self.config.name,
+                "log": list(self.keys.identity_log),
+                **({"associate": True} if associate else {}),
+            },
+        )
+        tx.meta.set("invitation", invitation.format_invitation(parsed_invitation).encode())
+        for endpoint in parsed_invitation.endpoints:
+            tx.peers.add_address(endpoint, None, "invitation")
+        return statement.signed.to_bytes()
+
+    # Statements
+
+    def publish_contact(
+        self, tx: Transaction, endpoints: Sequence[str], messaging_fields: Mapping[str, Any] = NO_MESSAGING_FIELDS
+    ) -> PostCommit:
+        """Publish this node's endpoints and messaging settings if they have changed."""
+        if not self.is_member or self.publisher.phase is PublisherPhase.HALTED:
+            return PostCommit()
+        fields = {"name": self.config.name, "endpoints": list(endpoints), **messaging_fields}
+        if self.scope.replica is not ReplicaMode.FULL:
+            fields["replica"] = self.scope.replica.value
+        for item in tx.gossip_items.list_by_kind(ItemKind.STATEMENT, self.member_id):
+            statement = statements.decode_statement(item.data)
+            if statement.kind == statements.CONTACT and statement.fields == fields:
+                return PostCommit()
+        return PostCommit(own_items=[self.consensus.publish_statement(tx, statements.CONTACT, fields)])
+
+    def rotate_key(self, tx: Transaction, new_keys: keystore.MemberKeys) -> PostCommit:
+        """Switch to a new signing key from the next epoch. The key file must already be written."""
+        self.keys = new_keys
+        self.publisher.keys = new_keys
+        if self.membership is None:
+            return PostCommit()
+        result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])
+        if result.item is None:
+            raise NodeError(f"The new key was refused: {result.detail}.")
+        tx.meta.set_int("own_epoch", identity.decode_identity_statement(new_keys.identity_log[-1]).epoch)
+        post_commit = PostCommit(own_items=[result.item])
+        post_commit.merge(self.process_pending(tx))
+        return post_commit
+
+    # Helpers
+
+    def require_member(self) -> None:
+        """Raise NodeError if this member cannot publish right now."""
+        if not self.is_member:
+            if self.publisher.is_awaiting_key_vote(self.require_membership()):
+                raise NodeError("The members have not voted for your new key yet: `coopnode key show` says what to do.")
+            if self.member_id in self.require_membership().roster.members:
+                raise NodeError("This member has left the co-op or was expelled. Only a vote can take it in again.")
+            raise NodeError("This node is not a member: the tellers have not signed a page that admits it.")
+        if self.publisher.phase is PublisherPhase.HALTED:
+            raise NodeError(
+                f"Publishing has stopped: {self.publisher.halt_reason}. Stop the other node, then run `coopnode "
+                "takeover` here."
+            )
+
+    def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:
+        """Sign a statement as this member. Raises InvalidInputError if the protocol rejects it."""
+        self.require_member()
+        try:
+            return self.consensus.publish_statement(tx, kind, fields)
+        except ProtocolError as error:
+            message = f"This {kind} cannot be made: {error.detail}."
+            raise InvalidInputError(message, problem=error.reason.value) from error
+
+
+def _head_to_item(head: SignedHead) -> GossipItem:
+    return GossipItem(ItemKind.HEAD, get_head_slot(head), head.signed.to_bytes(), head.stream.member_id)
+
+
+def open_context(
+    data_dir: DataDirectory, env: Environment, passphrase: str | None
+) -> tuple[NodeContext, DirectoryLock]:
+    """Open and lock a data directory. Raises NodeError or a database error with a user-facing message."""
+    data_dir.check_exists()
+    config = config_module.load_config(data_dir.config)
+    keys = keystore.load_keys(data_dir.keys, passphrase)
+    lock = data_dir.lock()
+    try:
+        disk_reserve.release_reserve(data_dir)
+        return NodeContext(data_dir, keys, config, env, open_database(data_dir.database, config.store)), lock
+    except BaseException:
+        lock.release()
+        raise

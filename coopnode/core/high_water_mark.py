@@ -1,0 +1,52 @@
+"""The high-water mark: the latest version this node has announced, stored outside the database.
+
+The file is synced to disk before any head is sent, so it reveals a database restored from backup. See
+protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from pathlib import Path
+
+from coopnode.common.data_dir import write_durably
+from coopnode.protocol.catalog.head import StreamVersion
+
+
+@dataclass(frozen=True, slots=True)
+class HighWaterMark:
+    """The contents of the high-water mark file."""
+
+    store_nonce: bytes
+    instance: bytes
+    version: StreamVersion
+
+
+def load_mark(path: Path) -> HighWaterMark | None:
+    """Read the mark; return None if the file is missing or corrupt."""
+    try:
+        content = json.loads(path.read_bytes())
+        return HighWaterMark(
+            bytes.fromhex(content["store_nonce"]),
+            bytes.fromhex(content["instance"]),
+            StreamVersion(int(content["epoch"]), int(content["rev"])),
+        )
+    except (OSError, ValueError, KeyError, TypeError):
+        return None
+
+
+def save_mark(path: Path, mark: HighWaterMark) -> None:
+    """Write the mark durably."""
+    content = {
+        "store_nonce": mark.store_nonce.hex(),
+        "instance": mark.instance.hex(),
+        "epoch": mark.version.epoch,
+        "rev": mark.version.rev,
+    }
+    write_durably(path, json.dumps(content).encode())
+
+
+def invalidate_mark(path: Path) -> None:
+    """Write a mark that matches no database, so that the next start treats the database as restored."""
+    save_mark(path, HighWaterMark(bytes(8), bytes(8), StreamVersion(0, 0)))

@@ -1,0 +1,433 @@
+"""The ingest pipeline: validates and stores every incoming head, statement and identity statement.
+
+Does no networking. Runs in the writer's transaction, so an item is either validated and durable or absent. An item that
+depends on a not yet known author, block or proposal is deferred in a bounded in-memory queue and retried later; that is
+never counted against the peer that sent it.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from enum import Enum
+
+from coopnode.core import membership as core_membership
+from coopnode.core.ingest import validators
+from coopnode.core.ingest.stats import IngestStats
+from coopnode.core.ingest.vote_limits import ConsensusVoteLimiter
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.crypto import identity, signing
+from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_IDENTITY_STATEMENTS
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.storage import Transaction
+from coopnode.storage.tables.gossip_items import StoredItem
+
+MAX_DEFERRED_ITEMS = 2_000
+DEFERRED_RETRY_INTERVAL_MS = 3_000
+"""How often deferred items are retried when nothing else has changed."""
+DEFERRED_KEY = "parked"
+"""Key in `meta`: set if an item has been deferred since the peer cursors were last reset."""
+DEFERRABLE_REASONS = frozenset(
+    {
+        RejectionReason.FUTURE,
+        RejectionReason.UNKNOWN_AUTHOR,
+        RejectionReason.UNKNOWN_PROPOSAL,
+        RejectionReason.NOT_MEMBER,
+        RejectionReason.IDENTITY_FROZEN,
+        RejectionReason.UNSETTLED,
+        RejectionReason.BEING_COUNTED,
+    }
+)
+
+
+class IngestStatus(Enum):
+    """How the pipeline handled an item."""
+
+    ACCEPTED = "accepted"
+    KNOWN = "known"
+    DEFERRED = "parked"
+    REJECTED = "refused"
+
+
+@dataclass(frozen=True, slots=True)
+class IngestResult:
+    """The result of ingesting one item."""
+
+    status: IngestStatus
+    item: GossipItem | None = None
+    """The item to relay, if it was accepted."""
+    head: SignedHead | None = None
+    statement: SignedStatement | None = None
+    identity_changed: bytes | None = None
+    """The member whose identity log was extended."""
+    reason: RejectionReason | None = None
+    detail: str = ""
+    newer_head: bytes | None = None
+    """Our newer head of the same stream, to send to a peer that had an older one."""
+
+
+@dataclass(frozen=True, slots=True)
+class HeadFunctions:
+    """The functions that decode and verify heads.
+
+    The simulator injects memoized ones, so that thousands of nodes in one process verify each head only once.
+    """
+
+    decode_head: Callable[[bytes], SignedHead] = catalog_head.decode_head
+    verify_head: Callable[[SignedHead, bytes, MemberIdentity], None] = catalog_head.verify_head
+
+
+class IngestPipeline:
+    """Validates and stores items. One per node; writer thread only."""
+
+    def __init__(
+        self, member_id: bytes, now_ms: Callable[[], int], head_functions: HeadFunctions | None = None
+    ) -> None:
+        self._member_id = member_id
+        self._head_functions = HeadFunctions() if head_functions is None else head_functions
+        self._now_ms = now_ms
+        self._deferred: OrderedDict[tuple[ItemKind, bytes], bytes] = OrderedDict()
+        self.membership: CoopMembership | None = None
+        self.reconvened_state: CoopState | None = None
+        """The state used when members reconvene without lost tellers. Set by the consensus engine."""
+        self.change_count = 0
+        """Number of statements received that a block could include.
+
+        The leader rebuilds its proposal only when this grows.
+        """
+        self.stats = IngestStats()
+        self._vote_limiter: ConsensusVoteLimiter | None = None
+        self._last_retry_ms = 0
+        self._last_retry_membership: CoopMembership | None = None
+        self._has_new_dependency = False
+        """Whether a proposal or invitation has arrived that deferred items may depend on."""
+
+    def ingest(self, tx: Transaction, kind: ItemKind, data: bytes) -> IngestResult:
+        """Validate one item, store it if valid, and count it in the statistics."""
+        result = self.ingest_uncounted(tx, kind, data)
+        self._record_stats(kind, result)
+        return result
+
+    def _record_stats(self, kind: ItemKind, result: IngestResult) -> None:
+        new_head = result.head if result.status is IngestStatus.ACCEPTED else None
+        self.stats.record(kind, result.status.value, result.reason, new_head, self._now_ms())
+
+    def ingest_uncounted(self, tx: Transaction, kind: ItemKind, data: bytes) -> IngestResult:
+        """Ingest an item without counting it, for items that were counted on arrival."""
+        try:
+            return self._process_item(tx, kind, data)
+        except ProtocolError as rejection:
+            if rejection.reason in DEFERRABLE_REASONS:
+                self._defer(tx, kind, data, rejection.reason)
+                return IngestResult(IngestStatus.DEFERRED, reason=rejection.reason, detail=rejection.detail)
+            if rejection.reason in (RejectionReason.STALE, RejectionReason.SUPERSEDED):
+                return IngestResult(
+                    IngestStatus.KNOWN,
+                    reason=rejection.reason,
+                    detail=rejection.detail,
+                    newer_head=self._get_newer_head(tx, kind, data),
+                )
+            tx.meta.record_rejection(rejection.reason.value, rejection.detail, self._now_ms())
+            return IngestResult(IngestStatus.REJECTED, reason=rejection.reason, detail=rejection.detail)
+
+    def retry_deferred(self, tx: Transaction) -> list[IngestResult]:
+        """Retry the deferred items if a dependency may have arrived or the retry interval has passed.
+
+        Retrying on every call would let an attacker who fills the queue slow down every other item.
+        """
+        now_ms = self._now_ms()
+        interval_elapsed = abs(now_ms - self._last_retry_ms) >= DEFERRED_RETRY_INTERVAL_MS
+        if not self._deferred or not (
+            interval_elapsed or self._has_new_dependency or self.membership is not self._last_retry_membership
+        ):
+            return []
+        self._last_retry_ms, self._last_retry_membership, self._has_new_dependency = now_ms, self.membership, False
+        deferred = list(self._deferred.items())
+        self._deferred.clear()
+        results = []
+        for (kind, _), data in deferred:
+            results.append(self.ingest_uncounted(tx, kind, data))
+            if results[-1].status is not IngestStatus.DEFERRED:  # a deferral was already counted on arrival
+                self._record_stats(kind, results[-1])
+        return results
+
+    def snapshot(self) -> tuple[CoopMembership | None, OrderedDict[tuple[ItemKind, bytes], bytes]]:
+        """Return a copy of the in-memory state, for `restore` if the transaction fails."""
+        return self.membership, self._deferred.copy()
+
+    def restore(self, saved_state: tuple[CoopMembership | None, OrderedDict[tuple[ItemKind, bytes], bytes]]) -> None:
+        """Roll back the in-memory state after a failed transaction."""
+        self.membership, self._deferred = saved_state
+        self.reconvened_state = self._vote_limiter = None
+        self._has_new_dependency = True  # items retried in the failed transaction must be retried again
+
+    @property
+    def deferred_count(self) -> int:
+        """Number of deferred items."""
+        return len(self._deferred)
+
+    def reverify_member(self, tx: Transaction, member_id: bytes) -> list[bytes]:
+        """Reverify a member's stored items after an identity change and remove the invalid ones.
+
+        Returns the IDs of the removed items. A state whose head is invalid is no longer served.
+        """
+        membership = self._require_membership()
+        identity = membership.get_identity(member_id)
+        dropped = []
+        for kind in (ItemKind.HEAD, ItemKind.STATEMENT):
+            for item in tx.gossip_items.list_by_kind(kind, member_id):
+                try:
+                    if identity is None:
+                        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the identity is gone")
+                    if kind is ItemKind.HEAD:
+                        self._head_functions.verify_head(
+                            self._head_functions.decode_head(item.data), membership.coop_id, identity
+                        )
+                    else:
+                        statements.verify_statement(
+                            statements.decode_statement(item.data), membership.coop_id, identity
+                        )
+                except ProtocolError:
+                    for removed in (
+                        item,
+                        *tx.gossip_items.list_by_topic(item.item_id),
+                    ):  # remove a proposal's dependent statements with it
+                        tx.gossip_items.delete(removed.item_id)
+                    dropped.append(item.item_id)
+                    if kind is ItemKind.HEAD:
+                        tx.catalogs.clear_head(self._head_functions.decode_head(item.data).stream)
+        return dropped
+
+    def store_identity(self, tx: Transaction, member_id: bytes, statement: IdentityStatement) -> None:
+        """Store an identity statement that was already verified as part of the genesis or a block."""
+        if not tx.gossip_items.contains(statement.statement_id):
+            data = statement.signed.to_bytes()
+            self._store_item(tx, ItemKind.IDENTITY, statement.statement_id, statement.statement_id, member_id, data)
+
+    # Per-kind validation
+
+    def _process_item(self, tx: Transaction, kind: ItemKind, data: bytes) -> IngestResult:
+        match kind:
+            case ItemKind.HEAD:
+                return self._process_head(tx, data)
+            case ItemKind.STATEMENT:
+                return self._process_statement(tx, data)
+            case ItemKind.IDENTITY:
+                return self._process_identity(tx, data)
+
+    def _process_head(self, tx: Transaction, data: bytes) -> IngestResult:
+        head = self._head_functions.decode_head(data)
+        if tx.gossip_items.contains(head.head_id):
+            return IngestResult(IngestStatus.KNOWN, head=head)
+        membership = self._require_membership()
+        identity = membership.get_identity(head.stream.member_id)
+        if identity is None:
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author of the head is not known here yet")
+        self._head_functions.verify_head(head, membership.coop_id, identity)
+        if not membership.roster.is_member(head.stream.member_id):
+            raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of the head does not belong to the co-op")
+        catalog_head.check_not_future(head, self._now_ms())
+        slot = get_head_slot(head)
+        current_data = tx.gossip_items.get_by_slot(ItemKind.HEAD, slot)
+        current = None if current_data is None else self._head_functions.decode_head(current_data)
+        try:
+            catalog_head.check_head_supersedes(head, current)
+        except ProtocolError as rejection:
+            if rejection.reason is not RejectionReason.EQUIVOCATION or current is None:
+                raise
+            self._store_equivocation(tx, ItemKind.HEAD, slot, current.signed.to_bytes(), data, head.stream.member_id)
+            return IngestResult(
+                IngestStatus.ACCEPTED,
+                GossipItem(ItemKind.HEAD, get_evidence_slot(slot), data, head.stream.member_id),
+                head=head,
+                reason=rejection.reason,
+            )
+        self._store_item(tx, ItemKind.HEAD, slot, head.head_id, head.stream.member_id, data)
+        self._clear_equivocation(tx, ItemKind.HEAD, slot)
+        return IngestResult(
+            IngestStatus.ACCEPTED, GossipItem(ItemKind.HEAD, slot, data, head.stream.member_id), head=head
+        )
+
+    def _process_statement(self, tx: Transaction, data: bytes) -> IngestResult:
+        statement = statements.decode_statement(data)
+        if tx.gossip_items.contains(statement.statement_id):
+            return IngestResult(IngestStatus.KNOWN, statement=statement)
+        membership = self._require_membership()
+        if statement.kind != statements.APPLICATION:  # an application carries its author's identity
+            statements.verify_author(statement, membership.coop_id, membership.get_identity)
+        validators.check_author(statement, membership.roster)
+        if self._vote_limiter is None or self._vote_limiter.finalized_state is not membership.roster:
+            self._vote_limiter = ConsensusVoteLimiter(membership.roster)
+        topic = validators.validate_statement(
+            statement,
+            validators.ValidationContext(tx, membership, self._now_ms(), self.reconvened_state, self._vote_limiter),
+        )
+        current_data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statement.slot)
+        current = None if current_data is None else statements.decode_statement(current_data)
+        try:
+            statements.check_statement_supersedes(statement, current)
+        except ProtocolError as rejection:
+            if rejection.reason is not RejectionReason.EQUIVOCATION or current is None:
+                raise
+            self._store_equivocation(
+                tx, ItemKind.STATEMENT, statement.slot, current.signed.to_bytes(), data, statement.member_id, topic
+            )
+            item = GossipItem(ItemKind.STATEMENT, get_evidence_slot(statement.slot), data, statement.member_id)
+            return IngestResult(IngestStatus.ACCEPTED, item, statement=statement, reason=rejection.reason)
+        self._store_item(
+            tx, ItemKind.STATEMENT, statement.slot, statement.statement_id, statement.member_id, data, topic
+        )
+        self._clear_equivocation(tx, ItemKind.STATEMENT, statement.slot)
+        self._has_new_dependency = self._has_new_dependency or statement.kind in (
+            statements.PROPOSAL,
+            statements.INVITATION,
+        )
+        self.change_count += statement.kind not in validators.NON_ACTION_KINDS
+        return IngestResult(
+            IngestStatus.ACCEPTED,
+            GossipItem(ItemKind.STATEMENT, statement.slot, data, statement.member_id),
+            statement=statement,
+        )
+
+    def _process_identity(self, tx: Transaction, data: bytes) -> IngestResult:
+        statement = identity.decode_identity_statement(data)
+        if tx.gossip_items.contains(statement.statement_id):
+            return IngestResult(IngestStatus.KNOWN)
+        membership = self._require_membership()
+        member_id = self._get_member_id(tx, statement)
+        if member_id is None or membership.get_identity(member_id) is None:
+            raise ProtocolError(
+                RejectionReason.UNKNOWN_AUTHOR, "the member of this identity statement is not known here yet"
+            )
+        rank = 1
+        if statement.prev is not None:
+            previous = tx.gossip_items.get_by_id(statement.prev)
+            assert previous is not None
+            rank = identity.get_signer_priority(statement, identity.decode_identity_statement(previous.data))
+        stored = tx.gossip_items.list_by_kind(ItemKind.IDENTITY, member_id)
+        if len(stored) >= MAX_IDENTITY_STATEMENTS and (rank or not _can_exceed_identity_limit(statement, stored)):
+            raise ProtocolError(RejectionReason.QUOTA, f"an identity has at most {MAX_IDENTITY_STATEMENTS} statements")
+        self._store_item(tx, ItemKind.IDENTITY, statement.statement_id, statement.statement_id, member_id, data)
+        self.change_count += 1
+        self.membership = membership.with_identities(
+            {**membership.identities, **core_membership.load_identities(tx, membership, member_id)}
+        )
+        if self.membership.get_identity(member_id) != membership.get_identity(member_id):
+            self.reverify_member(tx, member_id)
+        item = GossipItem(ItemKind.IDENTITY, statement.statement_id, data, member_id)
+        return IngestResult(IngestStatus.ACCEPTED, item, identity_changed=member_id)
+
+    # Internals
+
+    def _get_member_id(self, tx: Transaction, statement: IdentityStatement) -> bytes | None:
+        if statement.prev is None:
+            return statement.member_id
+        member_id: bytes | None = tx.gossip_items.get_member_id(statement.prev)
+        return member_id
+
+    def _require_membership(self) -> CoopMembership:
+        if self.membership is None:
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node belongs to no co-op yet")
+        return self.membership
+
+    def _store_item(
+        self,
+        tx: Transaction,
+        kind: ItemKind,
+        slot: bytes,
+        item_id: bytes,
+        member_id: bytes,
+        data: bytes,
+        topic: bytes | None = None,
+    ) -> None:
+        tx.gossip_items.save(kind, slot, item_id, member_id, data, self._now_ms(), topic)
+
+    def _store_equivocation(
+        self,
+        tx: Transaction,
+        kind: ItemKind,
+        slot: bytes,
+        current: bytes,
+        other: bytes,
+        member_id: bytes,
+        topic: bytes | None = None,
+    ) -> None:
+        """Store two conflicting items: the one with the lower ID is current, the other is evidence.
+
+        Of three or more, the two lowest IDs are kept, so that all nodes converge and relaying terminates.
+        """
+        evidence = tx.gossip_items.get_by_slot(kind, get_evidence_slot(slot))
+        conflicting = sorted({current, other, *([evidence] if evidence is not None else [])}, key=get_object_id)
+        if other not in conflicting[:2]:
+            raise ProtocolError(RejectionReason.STALE, "two contradicting words of this author are kept already")
+        tx.gossip_items.add_evidence(slot, (current, other), self._now_ms())
+        for data in (current, evidence):
+            if data is not None:
+                tx.gossip_items.delete(get_object_id(data))
+        self._store_item(tx, kind, slot, get_object_id(conflicting[0]), member_id, conflicting[0], topic)
+        self._store_item(
+            tx, kind, get_evidence_slot(slot), get_object_id(conflicting[1]), member_id, conflicting[1], topic
+        )
+
+    def _clear_equivocation(self, tx: Transaction, kind: ItemKind, slot: bytes) -> None:
+        """Remove a conflicting item once a newer one supersedes it. The evidence table keeps its copy."""
+        other = tx.gossip_items.get_by_slot(kind, get_evidence_slot(slot))
+        if other is not None:
+            tx.gossip_items.delete(get_object_id(other))
+
+    def _defer(self, tx: Transaction, kind: ItemKind, data: bytes, reason: RejectionReason) -> None:
+        key = get_object_id(data)
+        if kind is ItemKind.HEAD and reason not in (RejectionReason.UNKNOWN_AUTHOR, RejectionReason.IDENTITY_FROZEN):
+            # The signature is verified, so keep only the newest head per stream. An unverified head must not displace
+            # another.
+            head = self._head_functions.decode_head(data)
+            key = get_head_slot(head)
+            queued = self._deferred.get((kind, key))
+            if queued is not None and self._head_functions.decode_head(queued).version > head.version:
+                return
+        self._deferred[kind, key] = data
+        if len(self._deferred) > MAX_DEFERRED_ITEMS:
+            self._deferred.popitem(last=False)
+        # The queue is lost on exit although the peer cursors have advanced; see NodeContext._start.
+        tx.meta.set_int(DEFERRED_KEY, 1)
+
+    def _get_newer_head(self, tx: Transaction, kind: ItemKind, data: bytes) -> bytes | None:
+        if kind is not ItemKind.HEAD:
+            return None
+        return tx.gossip_items.get_by_slot(kind, get_head_slot(self._head_functions.decode_head(data)))
+
+
+def _can_exceed_identity_limit(recovery: IdentityStatement, stored: Sequence[StoredItem]) -> bool:
+    """Return whether to accept a recovery-key statement for a full identity log, which a thief may have filled.
+
+    To stay bounded, only the first by this key is accepted, and it must follow a statement within the limit.
+    """
+    if recovery.prev not in {item.item_id for item in stored[:MAX_IDENTITY_STATEMENTS]}:
+        return False
+    return all(
+        other.prev != recovery.prev or other.signer_key != recovery.signer_key
+        for other in (identity.decode_identity_statement(item.data) for item in stored)
+    )
+
+
+def get_head_slot(head: SignedHead) -> bytes:
+    """Return the slot key of a head's stream: member ID and stream number."""
+    return head.stream.member_id + bytes([head.stream.number])
+
+
+def get_evidence_slot(slot: bytes) -> bytes:
+    """Return the slot that stores the second of two conflicting items."""
+    return b"evidence/" + slot
+
+
+def get_object_id(data: bytes) -> bytes:
+    """Return the ID of a signed object."""
+    return signing.parse_signed_object(data, len(data)).object_id

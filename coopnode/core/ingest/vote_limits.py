@@ -1,0 +1,65 @@
+"""Limit the block proposals and votes stored per teller since the latest finalized block.
+
+Tellers can advance through slots for days without finalizing a block, so the limit is relative to the slots that other
+tellers have reached, not a fixed count. Votes are interpreted by the consensus protocol, not here. See
+protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.simplex import can_store_proposal, can_store_vote, max_faulty
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import ACCEPT, BLOCK, SignedStatement
+from coopnode.protocol.limits import MAX_SLOTS_AHEAD
+from coopnode.storage import Transaction
+
+CONSENSUS_TOPIC = b"book"
+"""Topic of block proposals and tellers' votes."""
+
+
+class ConsensusVoteLimiter:
+    """Incrementally counts the consensus messages stored since *finalized_state*."""
+
+    def __init__(self, finalized_state: CoopState) -> None:
+        self.finalized_state = finalized_state
+        self._seq = 0
+        self._counts: Counter[tuple[bytes, str, int, int]] = Counter()
+        """(teller, kind, teller epoch, slot) -> number of stored proposals or votes."""
+        self._accept_votes: Counter[bytes] = Counter()
+        """Block ID -> number of accept votes."""
+        self._latest_slots: dict[tuple[int, bytes], int] = {}
+        """(teller epoch, teller) -> highest slot seen from that teller."""
+
+    def check(self, statement: SignedStatement, tx: Transaction, state: CoopState) -> None:
+        """Raise ProtocolError (quota) if a statement exceeds the limits. *state* defines the tellers."""
+        self._update_counts(tx)
+        epoch, slot, teller_count = state.teller_epoch, statement.fields["slot"], len(state.tellers)
+        latest = sorted((self._latest_slots.get((epoch, teller), state.slot) for teller in state.tellers), reverse=True)
+        # A slot reached by at least one honest teller, and by more than this teller alone.
+        reached = latest[min(max(max_faulty(teller_count), 1), teller_count - 1)]
+        if slot > reached + MAX_SLOTS_AHEAD:
+            raise ProtocolError(RejectionReason.QUOTA, "this teller is far ahead of the others")
+        count = self._counts[statement.member_id, statement.kind, epoch, slot]
+        if statement.kind == BLOCK:
+            is_allowed = can_store_proposal(count, self._accept_votes[statement.statement_id], teller_count)
+        else:
+            is_allowed = can_store_vote(
+                tx.gossip_items.contains(statement.fields.get("page", statement.statement_id)), count
+            )
+        if not is_allowed:
+            raise ProtocolError(RejectionReason.QUOTA, "this teller has said too much about one slot")
+
+    def _update_counts(self, tx: Transaction) -> None:
+        for item in tx.gossip_items.list_by_topic(CONSENSUS_TOPIC, after=self._seq):
+            self._seq = item.seq
+            statement = statements.decode_statement(item.data)
+            epoch, slot = statement.fields["teller_epoch"], statement.fields["slot"]
+            self._counts[statement.member_id, statement.kind, epoch, slot] += 1
+            self._accept_votes[statement.fields.get("page", b"")] += statement.kind == ACCEPT
+            self._latest_slots[epoch, statement.member_id] = max(
+                slot, self._latest_slots.get((epoch, statement.member_id), 0)
+            )

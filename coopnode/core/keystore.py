@@ -1,0 +1,339 @@
+"""The member's private keys, stored in one file and optionally encrypted with a passphrase.
+
+There are three keys. The signing key signs heads, statements and sessions. The rotation key can replace the signing
+key. The recovery key is pre-rotated: it is printed once at `init` and never stored, so stealing the machine does not
+reveal it. A member who loses all three creates new keys in a *claim*, which takes effect after a vote. Keys never leave
+the data directory and are never logged.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import hmac
+import json
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
+from typing import Any
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
+from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
+from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+
+from coopnode.common.data_dir import write_durably
+from coopnode.common.errors import NodeError
+from coopnode.protocol.crypto import identity, keys, signing
+from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.errors import ProtocolError
+
+# RFC 9106 section 4, second recommended option (for memory-constrained machines).
+ARGON2_PASSES = 3
+ARGON2_LANES = 4
+ARGON2_KIB = 64 * 1024
+CLAIM_PREFIX = "coopnode-key:"
+RandomBytes = Callable[[int], bytes]
+
+
+@dataclass(frozen=True, slots=True)
+class MemberKeys:
+    """The node's private key seeds and the member's identity log."""
+
+    signing_seed: bytes
+    rotation_seed: bytes
+    identity_log: tuple[bytes, ...]
+    claim_id: bytes | None = None
+    """ID of the statement in the log that needs a vote to take effect, if any."""
+
+    @property
+    def identity(self) -> MemberIdentity:
+        """The identity according to our own log, assuming that any claim is approved."""
+        return _reduce_identity(self.identity_log, self.claim_id)
+
+
+@lru_cache(maxsize=16)
+def _reduce_identity(log: tuple[bytes, ...], claim_id: bytes | None) -> MemberIdentity:
+    # Cached: needed for every signature, and decoding a log verifies its signatures.
+    return identity.resolve_identity(
+        [identity.decode_identity_statement(statement) for statement in log], recorded_id=claim_id
+    )
+
+
+class WrongPassphraseError(NodeError):
+    """The passphrase is missing or does not decrypt the key file."""
+
+
+def generate_keys(random_bytes: RandomBytes) -> tuple[MemberKeys, bytes]:
+    """Generate keys for a new member; return them and the recovery seed, which must not be stored."""
+    signing_seed, rotation_seed, recovery_seed = random_bytes(32), random_bytes(32), random_bytes(32)
+    rotation = keys.derive_public_key(rotation_seed)
+    body = identity.encode_identity_body(
+        seq=0,
+        prev=None,
+        rotation=[rotation],
+        key=keys.derive_public_key(signing_seed),
+        epoch=0,
+        next_hash=_sha256(keys.derive_public_key(recovery_seed)),
+        signer_key=rotation,
+    )
+    signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, rotation_seed)
+    return MemberKeys(signing_seed, rotation_seed, (signed.to_bytes(),)), recovery_seed
+
+
+def rotate_keys(
+    current: MemberKeys,
+    epoch: int,
+    random_bytes: RandomBytes,
+    recovery_seed: bytes | None = None,
+    next_seed: bytes | None = None,
+) -> MemberKeys:
+    """Return keys with a new signing key that is valid from *epoch*.
+
+    The change is signed with the rotation key, or with *recovery_seed* if given. In that case the rotation key is
+    replaced too, because it may be compromised. A recovery key works once; *next_seed* is its successor.
+    """
+    last = current.identity.current
+    new_signing = random_bytes(32)
+    signer_seed = current.rotation_seed if recovery_seed is None else recovery_seed
+    rotation_seed = current.rotation_seed if recovery_seed is None else random_bytes(32)
+    next_hash = last.next_hash if recovery_seed is None else None
+    body = identity.encode_identity_body(
+        seq=last.seq + 1,
+        prev=last.statement_id,
+        rotation=[keys.derive_public_key(rotation_seed)],
+        key=keys.derive_public_key(new_signing),
+        epoch=epoch,
+        next_hash=next_hash if next_seed is None else _sha256(keys.derive_public_key(next_seed)),
+        signer_key=keys.derive_public_key(signer_seed),
+    )
+    signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, signer_seed).to_bytes()
+    new_keys = MemberKeys(new_signing, rotation_seed, (*current.identity_log, signed), current.claim_id)
+    if new_keys.identity.current.key != keys.derive_public_key(new_signing):
+        if recovery_seed is None:
+            raise NodeError(
+                "The keys of this node have no say any more: they were replaced with the recovery key. Do that here as "
+                "well, with the latest sheet of paper: `coopnode key rotate --recovery`."
+            )
+        raise NodeError("This recovery key does not belong to this member. Check the sheet of paper.")
+    return new_keys
+
+
+def generate_claim_keys(
+    log: Sequence[IdentityStatement], epoch: int, random_bytes: RandomBytes
+) -> tuple[MemberKeys, bytes]:
+    """Generate keys for a member who has lost all of theirs; return them and the new recovery seed.
+
+    *log* ends with the statement on record. The new statement takes effect only after a `rekey` vote
+    (protocol/spec/voting.md).
+    """
+    signing_seed, rotation_seed, recovery_seed = random_bytes(32), random_bytes(32), random_bytes(32)
+    rotation, last = keys.derive_public_key(rotation_seed), log[-1]
+    body = identity.encode_identity_body(
+        seq=last.seq + 1,
+        prev=last.statement_id,
+        rotation=[rotation],
+        key=keys.derive_public_key(signing_seed),
+        epoch=epoch,
+        next_hash=_sha256(keys.derive_public_key(recovery_seed)),
+        signer_key=rotation,
+    )
+    signed = signing.sign_object(identity.IDENTITY_DOMAIN, signing.NO_COOP, body, rotation_seed)
+    existing_log = tuple(statement.signed.to_bytes() for statement in log)
+    return MemberKeys(signing_seed, rotation_seed, (*existing_log, signed.to_bytes()), signed.object_id), recovery_seed
+
+
+def is_current_recovery_key(member_keys: MemberKeys, recovery_seed: bytes) -> bool:
+    """Return whether *recovery_seed* is the member's current recovery key."""
+    return member_keys.identity.current.next_hash == _sha256(keys.derive_public_key(recovery_seed))
+
+
+def save_keys(path: Path, member_keys: MemberKeys, passphrase: str | None, random_bytes: RandomBytes) -> None:
+    """Write the key file, encrypted if a passphrase is given."""
+    secret = json.dumps(
+        {
+            "signing": _encode_base64(member_keys.signing_seed),
+            "rotation": _encode_base64(member_keys.rotation_seed),
+            "log": [_encode_base64(statement) for statement in member_keys.identity_log],
+            "claim": None if member_keys.claim_id is None else _encode_base64(member_keys.claim_id),
+        }
+    ).encode()
+    if passphrase is None:
+        content: dict[str, Any] = {"version": 1, "sealed": False, "keys": _encode_base64(secret)}
+    else:
+        salt, nonce = random_bytes(16), random_bytes(12)
+        ciphertext = ChaCha20Poly1305(derive_passphrase_key(passphrase, salt)).encrypt(
+            nonce, secret, b"coopnode keys v1"
+        )
+        content = {
+            "version": 1,
+            "sealed": True,
+            "kdf": "argon2id",
+            "passes": ARGON2_PASSES,
+            "lanes": ARGON2_LANES,
+            "memory_kib": ARGON2_KIB,
+            "salt": _encode_base64(salt),
+            "nonce": _encode_base64(nonce),
+            "keys": _encode_base64(ciphertext),
+        }
+    # Public and unauthenticated: used only to tell which of two encrypted files is newer.
+    content |= {
+        "first": _sha256(b"".join(member_keys.identity_log[:1])).hex(),
+        "changes": len(member_keys.identity_log),
+    }
+    write_durably(path, json.dumps(content, indent=1).encode())
+
+
+def is_newer_key_file(path: Path, other: Path) -> bool:
+    """Return whether *path* has more key changes than *other* for the same member. Needs no passphrase."""
+    try:
+        content, other_content = _read_key_file(path), _read_key_file(other)
+        return bool(content["first"] == other_content["first"] and content["changes"] > other_content["changes"])
+    except (NodeError, KeyError, TypeError):  # corrupt, missing, or written before these fields existed
+        return False
+
+
+def is_encrypted(path: Path) -> bool:
+    """Return whether the key file needs a passphrase."""
+    return bool(_read_key_file(path).get("sealed"))
+
+
+def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
+    """Read the key file. Raises WrongPassphraseError, or NodeError if it is corrupt or too new."""
+    content = _read_key_file(path)
+    if content.get("version") != 1:
+        raise NodeError(f"{path} was written by a newer version of coopnode. Install that version.")
+    try:
+        secret = _decode_base64(content["keys"])
+        if content["sealed"]:
+            if passphrase is None:
+                raise WrongPassphraseError(
+                    "The keys of this node are sealed. Give the passphrase at the prompt or in COOPNODE_PASSPHRASE."
+                )
+            cipher = ChaCha20Poly1305(derive_passphrase_key(passphrase, _decode_base64(content["salt"])))
+            secret = cipher.decrypt(_decode_base64(content["nonce"]), secret, b"coopnode keys v1")
+        value = json.loads(secret)
+        log = tuple(_decode_base64(statement) for statement in value["log"])
+        claim = value.get("claim")  # absent in older files
+        member_keys = MemberKeys(
+            _decode_base64(value["signing"]),
+            _decode_base64(value["rotation"]),
+            log,
+            None if claim is None else _decode_base64(claim),
+        )
+        current_key = member_keys.identity.current.key
+        matches = (
+            len(member_keys.signing_seed) == keys.SEED_BYTES
+            and keys.derive_public_key(member_keys.signing_seed) == current_key
+        )
+    except InvalidTag as error:
+        raise WrongPassphraseError("The passphrase is wrong. Nothing was changed; try again.") from error
+    except (KeyError, ValueError, TypeError, RecursionError, ProtocolError) as error:
+        raise NodeError(f"{path} is damaged. Put your backup of it in its place.") from error
+    if not matches:  # a single flipped bit in the seed would make all our signatures invalid
+        raise NodeError(f"{path} is damaged. Put your backup of it in its place.")
+    return member_keys
+
+
+def format_claim(statement: bytes) -> str:
+    """Encode an identity statement as one line that another member can put to a vote."""
+    return CLAIM_PREFIX + base64.urlsafe_b64encode(statement).decode().rstrip("=")
+
+
+def parse_claim(text: str) -> IdentityStatement:
+    """Parse a key claim, ignoring whitespace added by email. Raises NodeError if it is invalid."""
+    payload = "".join(text.split()).removeprefix(CLAIM_PREFIX)
+    try:
+        return identity.decode_identity_statement(
+            base64.b64decode(payload + "=" * (-len(payload) % 4), altchars=b"-_", validate=True)
+        )
+    except (ValueError, ProtocolError) as error:
+        raise NodeError(
+            f"This is not a whole line for a new key: it begins with '{CLAIM_PREFIX}'. Copy it again."
+        ) from error
+
+
+def format_recovery_key(seed: bytes) -> str:
+    """Format a recovery seed as base32 with a checksum, in groups of four for copying by hand."""
+    text = base64.b32encode(seed + _sha256(seed)[:3]).decode().rstrip("=")
+    return "-".join(text[i : i + 4] for i in range(0, len(text), 4))
+
+
+def parse_recovery_key(text: str) -> bytes:
+    """Parse a recovery key and return its seed. Raises NodeError if it was mistyped."""
+    compact = "".join(text.split()).replace("-", "").upper()
+    try:
+        data = base64.b32decode(compact + "=" * (-len(compact) % 8))
+    except ValueError as error:
+        raise NodeError("The recovery key has a character that cannot be in it. Check the sheet of paper.") from error
+    if len(data) != 35 or _sha256(data[:32])[:3] != data[32:]:
+        raise NodeError("The recovery key was not copied right: its check does not fit. Check the sheet of paper.")
+    return data[:32]
+
+
+def _read_key_file(path: Path) -> dict[str, Any]:
+    try:
+        content = json.loads(path.read_bytes())
+    except OSError as error:
+        raise NodeError(f"The key file {path} cannot be read: {error.strerror}.") from error
+    except (ValueError, RecursionError) as error:
+        raise NodeError(f"{path} is damaged. Put your backup of it in its place.") from error
+    if not isinstance(content, dict):
+        raise NodeError(f"{path} is damaged. Put your backup of it in its place.")
+    return content
+
+
+def derive_passphrase_key(passphrase: str, salt: bytes) -> bytes:
+    """Derive a 32-byte key from a passphrase with Argon2id."""
+    return Argon2id(salt=salt, length=32, iterations=ARGON2_PASSES, lanes=ARGON2_LANES, memory_cost=ARGON2_KIB).derive(
+        passphrase.encode()
+    )
+
+
+def _sha256(data: bytes) -> bytes:
+    return hashlib.sha256(data).digest()
+
+
+def _encode_base64(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+def _decode_base64(text: str) -> bytes:
+    return base64.b64decode(text, validate=True)
+
+
+# Encryption of stored secrets
+
+
+class SecretDecryptionError(NodeError):
+    """A stored secret cannot be decrypted with this node's current keys."""
+
+
+def encrypt_secret(member_keys: MemberKeys, secret: bytes, label: str, random_bytes: RandomBytes) -> bytes:
+    """Encrypt a secret, such as a shop password, for storage in the database.
+
+    Decryption needs the same *label* and the same rotation key, so it survives a change of the signing key.
+    """
+    nonce = random_bytes(12)
+    return nonce + ChaCha20Poly1305(_derive_vault_key(member_keys)).encrypt(nonce, secret, label.encode())
+
+
+def decrypt_secret(member_keys: MemberKeys, ciphertext: bytes, label: str) -> bytes:
+    """Decrypt a stored secret. Raises SecretDecryptionError if the rotation key or *label* differs."""
+    try:
+        return ChaCha20Poly1305(_derive_vault_key(member_keys)).decrypt(
+            ciphertext[:12], ciphertext[12:], label.encode()
+        )
+    except (InvalidTag, ValueError) as error:
+        raise SecretDecryptionError("It was sealed with keys that this node has no more.") from error
+
+
+def _derive_vault_key(member_keys: MemberKeys) -> bytes:
+    return HKDF(hashes.SHA256(), 32, salt=None, info=b"coopnode vault v1").derive(member_keys.rotation_seed)
+
+
+def derive_secret(member_keys: MemberKeys, label: str) -> str:
+    """Derive a reproducible secret of 64 hex digits from the keys, so that it need not be stored."""
+    return hmac.digest(_derive_vault_key(member_keys), label.encode(), "sha256").hex()

@@ -1,0 +1,83 @@
+"""Read and write the member's own records. Reads include changes that are not yet published."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+
+
+def publish_records(
+    tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, bytes, Json | None]]
+) -> PostCommit:
+    """Publish records; a value of None deletes the record. Raises InvalidInputError."""
+    try:
+        encoded = [
+            (collection, key, None if value is None else records.encode_record(collection, key, value))
+            for collection, key, value in rows
+        ]
+    except ProtocolError as error:
+        raise InvalidInputError(f"This cannot be published: {error.detail}.", problem=error.reason.value) from error
+    tx.pending_edits.add(encoded)
+    check_listing_quota(tx, context)
+    return context.publish(tx)
+
+
+def check_listing_quota(tx: Transaction, context: NodeContext) -> None:
+    """Raise InvalidInputError if pending changes add listings beyond the quota. Reductions always pass."""
+    if not context.config.most_listings:
+        return
+    stream = StreamId(context.member_id, STREAM_PUBLIC)
+    stream_state = tx.catalogs.get_stream(stream)
+    listing_count = (
+        stream_state.all_summaries[LISTING].count
+        if stream_state is not None and LISTING in stream_state.all_summaries
+        else 0
+    )
+    added_count = 0
+    for collection, changes in tx.pending_edits.iter_batches():
+        if collection == LISTING:
+            for key, value in changes.items():
+                added_count += (value is not None) - (tx.catalogs.get(stream, collection, key) is not None)
+    if added_count > 0 and listing_count + added_count > context.config.most_listings:
+        raise InvalidInputError(
+            f"This would be {listing_count + added_count} articles, and the host of your shop lets you list "
+            f"{context.config.most_listings}. Ask it for more, or list fewer."
+        )
+
+
+def check_disk_quota(context: NodeContext) -> None:
+    """Raise NodeError if the node exceeds the disk quota set by its host."""
+    max_mb = context.config.most_disk_mb
+    if max_mb and context.data_dir.get_used_bytes() > max_mb * 1_000_000:
+        raise NodeError(
+            "Your shop has used up the space that its host gives it. Remove something, or ask your host for more.",
+            status=507,
+            problem="no_space",
+        )
+
+
+def get_own_record(tx: Transaction, context: NodeContext, collection: str, key: bytes) -> bytes | None:
+    """Return a record, or None if it does not exist."""
+    is_pending, value = tx.pending_edits.get(collection, key)
+    return value if is_pending else tx.catalogs.get(_own_stream(context, collection), collection, key)
+
+
+def _own_stream(context: NodeContext, collection: str) -> StreamId:
+    return StreamId(context.member_id, records.get_stream_number(collection))
+
+
+def get_own_records(tx: Transaction, context: NodeContext, collection: str) -> dict[bytes, bytes]:
+    """Return all records of a small collection in key order."""
+    rows: dict[bytes, bytes | None] = dict(tx.catalogs.iter_records(_own_stream(context, collection), collection))
+    rows |= tx.pending_edits.get_collection_edits(collection)
+    return {key: value for key, value in sorted(rows.items()) if value is not None}

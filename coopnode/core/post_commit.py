@@ -1,0 +1,43 @@
+"""Work to do after a transaction commits: broadcast, sync, message delivery and indexing.
+
+A running node does it right after the commit; otherwise it happens at the next start.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from coopnode.core.publisher import PublishedHead
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.p2p.items import GossipItem
+
+
+@dataclass(slots=True)
+class PostCommit:
+    """The follow-up work produced by a transaction."""
+
+    items: list[GossipItem] = field(default_factory=list)
+    """Newly accepted items from other members."""
+    own_items: list[GossipItem] = field(default_factory=list)
+    """Our own items. They go to all peers, including the one whose message triggered them."""
+    heads: list[SignedHead] = field(default_factory=list)
+    """New heads whose records may need syncing, including our own during recovery."""
+    published: list[PublishedHead] = field(default_factory=list)
+    roster_changed: bool = False
+    has_outgoing_messages: bool = False
+    """Whether direct messages are waiting for delivery."""
+    has_sales_to_report: bool = False
+    """Whether sales must be reported to the systems that listings were imported from."""
+    recovery_requests: list[tuple[bytes, int]] = field(default_factory=list)
+    """(member ID, since_ms) for restored members that request their messages again."""
+
+    def merge(self, other: PostCommit) -> None:
+        """Add the work in *other* to this one."""
+        self.items.extend(other.items)
+        self.own_items.extend(other.own_items)
+        self.heads.extend(other.heads)
+        self.published.extend(other.published)
+        self.roster_changed = self.roster_changed or other.roster_changed
+        self.has_outgoing_messages = self.has_outgoing_messages or other.has_outgoing_messages
+        self.has_sales_to_report = self.has_sales_to_report or other.has_sales_to_report
+        self.recovery_requests.extend(other.recovery_requests)

@@ -1,0 +1,488 @@
+"""Publish this member's catalog without ever signing two different states under one version.
+
+Edits are queued durably and applied once enough peers (if there are any) have reported our latest head. A node restored
+from backup finds a newer own head at a peer, recovers that state, applies the queued edits on top and continues in the
+next epoch. If a duplicate node is live, both halt.
+
+Runs in the writer's transaction; the caller announces the results after `mark_announced`. See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from enum import Enum
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.core import high_water_mark, rollback_reports
+from coopnode.core.high_water_mark import HighWaterMark
+from coopnode.core.ingest.pipeline import get_head_slot
+from coopnode.core.keystore import MemberKeys
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.catalog import chunks, records
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.chunks import DeltaSummary
+from coopnode.protocol.catalog.head import ZERO_HASH, SignedHead, StreamId, StreamVersion
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.crypto.keys import derive_public_key
+from coopnode.protocol.encoding import deflate, encode
+from coopnode.protocol.governance import statements
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_DELTA_BYTES, MAX_DELTA_OPS, STREAM_MEMBERS, STREAM_PUBLIC
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction, run_history
+from coopnode.storage.tables.catalogs import StreamState
+from coopnode.storage.trie.collections import CollectionChanges
+
+REQUIRED_SYNCED_PEERS = 3
+OWN_STREAMS = (STREAM_PUBLIC, STREAM_MEMBERS)
+RECOVER_SINCE_KEY = "recall_ms"
+"""Key in `meta`: the time from which peers should resend direct messages after a restore."""
+RECOVERY_MARGIN_MS = 3 * 24 * 3600 * 1000
+"""Safety margin before the restored database's last known time; clocks can differ by more than a day."""
+RECOVERY_REQUEST_TTL_MS = 60 * 24 * 3600 * 1000
+RESTORED_AT_KEY = "restored_ms"
+"""Key in `meta`: when the restore was detected, by the local clock."""
+RESTORE_EPOCH_KEY = "life"
+"""Key in `meta`: the epoch that began after a restore, unique to this store generation."""
+
+
+class PublisherPhase(Enum):
+    """Whether this node may publish heads."""
+
+    WAITING = "waiting"
+    """Too few peers have reported our latest head since startup."""
+    BEHIND = "behind"
+    """A peer has a newer own head, and its state is being recovered."""
+    READY = "ready"
+    HALTED = "halted"
+    """Another live node publishes for this member; run `coopnode takeover` on one of them."""
+
+
+@dataclass(slots=True)
+class _StreamDraft:
+    """The changes being applied to one of our streams."""
+
+    stream_state: StreamState
+    ops: dict[str, dict[bytes, bytes | None]] = field(default_factory=dict)
+    changed: dict[str, CollectionChanges] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class PublishedHead:
+    """A newly signed head and its changes."""
+
+    head: SignedHead
+    changed: Mapping[str, CollectionChanges]
+    change_seq: int
+
+
+PublisherSnapshot = tuple[PublisherPhase, str, dict[int, SignedHead], set[bytes], frozenset[bytes], tuple[bool, ...]]
+
+
+class CatalogPublisher:
+    """Publishes this member's streams. Writer thread only, though any thread may read `phase`."""
+
+    def __init__(self, data_dir: DataDirectory, keys: MemberKeys, env: Environment) -> None:
+        self._data_dir = data_dir
+        self.keys = keys
+        self._env = env
+        self.stream = StreamId(keys.identity.member_id, STREAM_PUBLIC)
+        """The public stream. Members-only collections go to a separate stream."""
+        self.instance = env.random_bytes(8)
+        self.phase = PublisherPhase.WAITING
+        self.halt_reason = ""
+        self.recovery_targets: dict[int, SignedHead] = {}
+        """While BEHIND, the newer own heads to recover, by stream number."""
+        self._synced_peers: set[bytes] = set()
+        self._overridden = False
+        self._restored = False
+        self._rollback_reporters: frozenset[bytes] = frozenset()
+        self._recovery_requested = False
+        """Whether message recovery was requested. Once per process is enough: an open database cannot be restored."""
+        self._marked_versions: dict[int, StreamVersion] = {}
+        self._last_known_ms = 0
+        """Arrival time of the newest item in the database at startup."""
+        self._head_cache: dict[int, tuple[bytes, SignedHead]] = {}
+        self._key_match_cache: tuple[MemberIdentity | None, bool] = (None, False)
+        """Our identity as the co-op records it, and whether our signing key is its current key."""
+        self.needs_rebroadcast = False
+        """Set after a detected restore, since peers may have ignored the statements published since."""
+        self.may_have_voted = False
+        """Set after a restore, unless it is only reported by peers: a false report could silence all tellers.
+
+        Lost votes come back, signed, from the peers that received them.
+        """
+
+    # Startup and rollback detection
+
+    def start(self, tx: Transaction) -> None:
+        """Compare the database with the high-water mark to detect a restore."""
+        run_history.record_id(tx.meta, run_history.RUN_IDS_KEY, self.instance)
+        nonce = tx.meta.get("store_nonce")
+        if nonce is None:
+            nonce = self._env.random_bytes(8)
+            tx.meta.set("store_nonce", nonce)
+        own_heads = self.get_own_heads(tx)
+        latest = max(own_heads, key=lambda head: head.version, default=None)
+        self._last_known_ms = tx.gossip_items.get_last_received_ms()
+        mark = high_water_mark.load_mark(self._data_dir.high_water)
+        if mark is None:
+            self._restored = latest is not None
+        else:
+            self._restored = mark.store_nonce != nonce or latest is None or latest.version < mark.version
+        if self._restored:
+            self._start_store_generation(tx)
+        self._rollback_reporters = frozenset(rollback_reports.get_reporters(tx.meta))
+        for head in own_heads:
+            stream_state = tx.catalogs.get_stream(head.stream)
+            if stream_state is None or stream_state.head != head.signed.to_bytes():
+                # The head is newer than the stored state: a recovery was interrupted.
+                self.phase = PublisherPhase.BEHIND
+                self.recovery_targets[head.stream.number] = head
+        halted = tx.meta.get("halted")
+        if halted is not None:
+            self.phase, self.halt_reason = PublisherPhase.HALTED, halted.decode()
+        if latest is not None and not self._restored and self.phase is PublisherPhase.WAITING:
+            # A crash may have separated the commit from the mark, and peers are served from the database.
+            self.mark_announced(tx, latest)
+
+    def snapshot(self) -> PublisherSnapshot:
+        """Return a copy of the in-memory state, for `restore` if the transaction fails."""
+        flags = self._overridden, self._restored, self._recovery_requested, self.needs_rebroadcast, self.may_have_voted
+        return (
+            self.phase,
+            self.halt_reason,
+            dict(self.recovery_targets),
+            set(self._synced_peers),
+            self._rollback_reporters,
+            flags,
+        )
+
+    def restore(self, saved_state: PublisherSnapshot) -> None:
+        """Roll back the in-memory state after a failed transaction, including any epoch change."""
+        self.phase, self.halt_reason, self.recovery_targets, self._synced_peers, self._rollback_reporters, flags = (
+            saved_state
+        )
+        self._overridden, self._restored, self._recovery_requested, self.needs_rebroadcast, self.may_have_voted = flags
+
+    def get_own_head(self, tx: Transaction, number: int = STREAM_PUBLIC) -> SignedHead | None:
+        """Return our latest head of a stream, whether or not it has been announced."""
+        data = tx.gossip_items.get_by_slot(ItemKind.HEAD, self.stream.member_id + bytes([number]))
+        if data is None:
+            return None
+        cached = self._head_cache.get(number)
+        if cached is None or cached[0] != data:  # cached, because this runs for every incoming item
+            cached = self._head_cache[number] = data, catalog_head.decode_head(data)
+        return cached[1]
+
+    def get_own_heads(self, tx: Transaction) -> list[SignedHead]:
+        """Return the latest head of each stream we have published."""
+        candidates = (self.get_own_head(tx, number) for number in OWN_STREAMS)
+        return [head for head in candidates if head is not None]
+
+    def record_peer_synced(self, tx: Transaction, member_id: bytes, membership: CoopMembership | None) -> None:
+        """Record that a peer has reported our latest head, which may allow publishing."""
+        self._synced_peers.add(member_id)
+        self.update_phase(tx, membership)
+
+    def force_ready(self, tx: Transaction, membership: CoopMembership | None) -> None:
+        """Publish on the operator's request, even if too few peers have synced or recovery is impossible."""
+        self._overridden = True
+        if self.phase is PublisherPhase.BEHIND:
+            self.phase, self.recovery_targets, self._restored = PublisherPhase.WAITING, {}, True
+        self.update_phase(tx, membership)
+
+    def count_required_peers(self, tx: Transaction, membership: CoopMembership | None) -> int:
+        """Return how many voting members must have synced since startup."""
+        return (
+            0
+            if membership is None
+            else min(REQUIRED_SYNCED_PEERS, len(self._get_reachable_members(tx, membership.roster.active)))
+        )
+
+    @property
+    def synced_peer_count(self) -> int:
+        """Number of peers that have synced since startup."""
+        return len(self._synced_peers)
+
+    @property
+    def is_up_to_date(self) -> bool:
+        """Whether no synced peer has newer data of this member, so that its stock can be sold.
+
+        This needs fewer peers than publishing, so that a shop can keep selling while most members are offline.
+        """
+        if self.phase is PublisherPhase.WAITING:
+            return bool(self._synced_peers) and not (self._restored or self._rollback_reporters)
+        return self.phase is PublisherPhase.READY
+
+    def has_synced_with_tellers(self, tx: Transaction, tellers: Collection[bytes]) -> bool:
+        """Return False if the operator forced publishing and some reachable teller has not synced yet."""
+        return not self._overridden or self._get_reachable_members(tx, tellers) <= self._synced_peers
+
+    def _get_reachable_members(self, tx: Transaction, members: Collection[bytes]) -> set[bytes]:
+        """Return the other *members* that this node can connect with.
+
+        Two nodes that both lack a public address never connect, so they do not wait for each other.
+        """
+        own_id = self.stream.member_id
+        others = {member_id for member_id in members if member_id != own_id}
+        if len(others) > 1:
+            contacts = map(
+                statements.decode_statement,
+                (item.data for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())),
+            )
+            without_address = {contact.member_id for contact in contacts if not contact.fields["endpoints"]}
+            others -= without_address if own_id in without_address else set()
+        return others
+
+    def is_awaiting_key_vote(self, membership: CoopMembership) -> bool:
+        """Return whether this node's key still needs a vote; until then, peers reject its signatures."""
+        claim_id, identity = self.keys.claim_id, membership.get_identity(self.stream.member_id)
+        return claim_id is not None and (
+            identity is None or all(statement.statement_id != claim_id for statement in identity.log)
+        )
+
+    def can_sign(self, tx: Transaction, membership: CoopMembership) -> bool:
+        """Return whether peers accept this node's signatures. Halts if the co-op records another key."""
+        identity = membership.get_identity(self.stream.member_id)
+        if identity is None or self.is_awaiting_key_vote(membership):
+            return False
+        if self._key_match_cache[0] is not identity:
+            self._key_match_cache = identity, identity.current.key == derive_public_key(self.keys.signing_seed)
+        if identity.is_frozen:  # a vote may still decide in favor of our key
+            return self._key_match_cache[1] and self.get_epoch(tx) <= identity.current.epoch
+        if not self._key_match_cache[1] and self.phase is not PublisherPhase.HALTED:
+            self.halt(tx, "the co-op has another key of this member on record; put the key file that has it here")
+        return self._key_match_cache[1]
+
+    def update_phase(self, tx: Transaction, membership: CoopMembership | None) -> None:
+        """Move from WAITING to READY once all conditions are met."""
+        if self.phase is not PublisherPhase.WAITING or membership is None:
+            return
+        if not membership.roster.is_member(self.stream.member_id) or self.is_awaiting_key_vote(membership):
+            return
+        others = self._get_reachable_members(tx, membership.roster.active)
+        if not self._overridden and len(self._synced_peers & others) < min(REQUIRED_SYNCED_PEERS, len(others)):
+            return
+        if self._restored or self._should_trust_reports(tx):
+            self._start_recovery(tx)
+            self.may_have_voted = self._restored
+            self._restored = False
+        self._rollback_reporters = frozenset()
+        self.phase, self.halt_reason = PublisherPhase.READY, ""
+
+    def report_data_loss(self, tx: Transaction, reporter_id: bytes, store_generation: bytes = b"") -> None:
+        """Handle a report that this database has lost data.
+
+        *reporter_id* is our own ID if our signature proves the loss. *store_generation* is the nonce that the peer
+        knows.
+        """
+        now_ms = self._env.now_ms()
+        if reporter_id == self.stream.member_id:
+            rollback_reports.confirm_loss(tx.meta, now_ms)
+        self._rollback_reporters |= {reporter_id}
+        if rollback_reports.is_report_trusted(tx.meta, reporter_id, now_ms):
+            rollback_reports.record_report(tx.meta, reporter_id, store_generation)
+        if self.phase is PublisherPhase.READY and self._should_trust_reports(tx):
+            if self._recovery_requested:
+                rollback_reports.accept_reports(tx.meta, now_ms)  # covered by the recovery already requested
+            else:
+                self._start_recovery(tx)
+
+    def _should_trust_reports(self, tx: Transaction) -> bool:
+        """Return whether a trusted report is pending, or more than a third of the peers report a loss."""
+        return bool(rollback_reports.get_reporters(tx.meta)) or 3 * len(self._rollback_reporters) > len(
+            self._rollback_reporters | self._synced_peers
+        )
+
+    def handle_own_head(self, tx: Transaction, head: SignedHead) -> None:
+        """Handle a verified own head that this database lacks, which indicates a restore or a duplicate node."""
+        number = head.stream.number
+        own_head, marked = self.get_own_head(tx, number), self._marked_versions.get(number)
+        if own_head is not None and head.version < own_head.version:
+            return
+        if marked is not None and head.version < marked:
+            return  # our own older head; the newer one was dropped after conflicting key rotations
+        self._record_recovery_target(head)
+        if self.phase is PublisherPhase.READY:
+            self.halt(tx, f"another node published for this member (instance {head.instance.hex()})")
+        elif self.phase is PublisherPhase.WAITING:
+            self.phase = PublisherPhase.BEHIND
+
+    def halt(self, tx: Transaction, reason: str, duplicate_instance: bytes | None = None) -> None:
+        """Stop publishing until the operator intervenes, and record the duplicate. Edits stay queued."""
+        if duplicate_instance is not None:
+            run_history.record_id(tx.meta, run_history.DUPLICATE_RUN_IDS_KEY, duplicate_instance)
+        self.phase, self.halt_reason = PublisherPhase.HALTED, reason
+        tx.meta.set("halted", reason.encode())
+
+    def take_over(self, tx: Transaction, membership: CoopMembership | None) -> None:
+        """Make this the member's only node: recover any newer heads, then continue in the next epoch."""
+        tx.meta.set("halted", None)
+        # Use a new instance ID, to distinguish this node from a duplicate that shared the old one.
+        self.instance = self._env.random_bytes(8)
+        run_history.record_id(tx.meta, run_history.RUN_IDS_KEY, self.instance)
+        self._restored = self._overridden = True
+        self.halt_reason = ""
+        self.phase = PublisherPhase.BEHIND if self.recovery_targets else PublisherPhase.WAITING
+        self.on_own_stream_synced(tx, membership)  # the newer states may have been synced while halted
+        self.update_phase(tx, membership)
+
+    def on_own_stream_synced(self, tx: Transaction, membership: CoopMembership | None) -> None:
+        """Finish recovery if all own streams have reached their targets; publishing resumes in the next epoch."""
+        if self.phase is not PublisherPhase.BEHIND or not self.recovery_targets:
+            return
+        for target in self.recovery_targets.values():
+            stream_state = tx.catalogs.get_stream(target.stream)
+            if (
+                stream_state is None
+                or stream_state.head is None
+                or catalog_head.decode_head(stream_state.head).version < target.version
+            ):
+                return
+        self.recovery_targets = {}
+        self._restored = True
+        rollback_reports.confirm_loss(tx.meta, self._env.now_ms())
+        self._start_store_generation(
+            tx
+        )  # the mark now reveals the restore, even after a crash before enough peers have synced
+        self.phase = PublisherPhase.WAITING
+        self.update_phase(tx, membership)
+
+    # Publishing
+
+    def publish(self, tx: Transaction, coop_id: bytes) -> list[PublishedHead]:
+        """Apply all queued edits and sign a head for each stream that changed.
+
+        The caller must check that the phase is READY, announce the heads after `mark_announced`, and update the read
+        models.
+        """
+        current_epoch = tx.meta.get_int("own_epoch")
+        drafts: dict[int, _StreamDraft] = {}
+        fits_in_delta = tx.pending_edits.count() <= MAX_DELTA_OPS
+        for collection, changes in tx.pending_edits.iter_batches():
+            number = records.get_stream_number(collection)
+            if number not in drafts:
+                drafts[number] = _StreamDraft(tx.catalogs.get_or_create_stream(self.stream._replace(number=number)))
+            draft = drafts[number]
+            draft.stream_state, new_changes = tx.catalogs.apply_deltas(draft.stream_state, {collection: changes})
+            for name, change in new_changes.items():
+                draft.changed.setdefault(name, CollectionChanges()).merge(change)
+            if fits_in_delta:
+                draft.ops.setdefault(collection, {}).update(changes)
+        tx.pending_edits.clear()
+        for own_head in self.get_own_heads(tx):  # a new epoch starts in every stream
+            if own_head.stream.number not in drafts and own_head.version.epoch < current_epoch:
+                drafts[own_head.stream.number] = _StreamDraft(tx.catalogs.get_or_create_stream(own_head.stream))
+        published = []
+        for number, draft in sorted(drafts.items()):
+            previous = self.get_own_head(tx, number)
+            if (
+                previous is None
+                or previous.version.epoch < current_epoch
+                or draft.stream_state.root != previous.state_root
+            ):
+                published.append(self._sign_head(tx, draft, previous, coop_id))
+        return published
+
+    def mark_announced(self, tx: Transaction, head: SignedHead) -> None:
+        """Write the high-water mark if needed. The head must not be sent before this."""
+        number = head.stream.number
+        if self._marked_versions.get(number) == head.version:
+            return
+        nonce = tx.meta.get("store_nonce")
+        assert nonce is not None
+        latest = max(head.version, *self._marked_versions.values()) if self._marked_versions else head.version
+        high_water_mark.save_mark(self._data_dir.high_water, HighWaterMark(nonce, self.instance, latest))
+        self._marked_versions[number] = head.version
+
+    def get_epoch(self, tx: Transaction) -> int:
+        """Return the epoch for signing our statements."""
+        own_epoch = max((head.version.epoch for head in self.get_own_heads(tx)), default=0)
+        return max(own_epoch, tx.meta.get_int("own_epoch"), self.keys.identity.current.epoch)
+
+    # Internals
+
+    def _sign_head(
+        self, tx: Transaction, draft: _StreamDraft, previous: SignedHead | None, coop_id: bytes
+    ) -> PublishedHead:
+        stream_state, now_us = draft.stream_state, self._env.now_us()
+        if previous is not None and previous.version.rev > now_us + MAX_CLOCK_SKEW_MS * 1000:
+            # Our clock was ahead, so peers would defer any later revision. A new epoch resets the revisions.
+            self._advance_epoch(tx)
+        version = catalog_head.next_version(None if previous is None else previous.version, self.get_epoch(tx), now_us)
+        bodies = chunks.encode_delta(draft.ops)
+        summary = chunks.summarize_delta(bodies)
+        has_deltas = (
+            previous is not None
+            and previous.version.epoch == version.epoch
+            and 0 < summary.count <= MAX_DELTA_OPS
+            and summary.size <= MAX_DELTA_BYTES
+        )
+        if not has_deltas:
+            summary = DeltaSummary(ZERO_HASH, 0, 0)
+        since_rev = previous.version.rev if has_deltas and previous is not None else 0
+        summaries = stream_state.local_summaries.values()
+        body = catalog_head.encode_head_body(
+            stream=stream_state.stream,
+            version=version,
+            instance=self.instance,
+            prev=ZERO_HASH if previous is None else previous.head_id,
+            state_root=stream_state.root,
+            record_count=sum(collection_summary.count for collection_summary in summaries),
+            record_bytes=sum(collection_summary.size for collection_summary in summaries),
+            since_rev=since_rev,
+            ops_root=summary.root,
+            ops_count=summary.count,
+            ops_bytes=summary.size,
+        )
+        signed = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, self.keys.signing_seed)
+        head = catalog_head.decode_head(signed.to_bytes())
+        if has_deltas:
+            compressed = encode([[name, deflate(raw)] for name, raw in sorted(bodies.items())])
+            tx.catalogs.save_deltas(stream_state, version.epoch, since_rev, version.rev, compressed)
+        tx.gossip_items.save(
+            ItemKind.HEAD,
+            get_head_slot(head),
+            head.head_id,
+            self.stream.member_id,
+            signed.to_bytes(),
+            self._env.now_ms(),
+        )
+        seq = tx.catalogs.set_head(stream_state, signed.to_bytes())
+        # Mark before the commit, after which readers can serve the head. A crash in between looks like a restore and
+        # only costs an epoch.
+        self.mark_announced(tx, head)
+        return PublishedHead(head, draft.changed, seq)
+
+    def _start_store_generation(self, tx: Transaction) -> None:
+        """Generate a new store nonce, which invalidates the cursors in both directions."""
+        run_history.record_id(tx.meta, run_history.STORE_NONCES_KEY, tx.meta.get("store_nonce") or b"")
+        tx.meta.set("store_nonce", self._env.random_bytes(8))
+        tx.peers.clear_cursors()
+
+    def _start_recovery(self, tx: Transaction) -> None:
+        """Start the next epoch, resync with all peers and request all direct messages again."""
+        self._advance_epoch(tx)
+        self._start_store_generation(tx)
+        now_ms, since_ms = self._env.now_ms(), self._last_known_ms - RECOVERY_MARGIN_MS
+        if (
+            now_ms < tx.meta.get_int(RESTORED_AT_KEY) + RECOVERY_REQUEST_TTL_MS
+        ):  # some peers may not have seen the previous request yet
+            since_ms = min(since_ms, tx.meta.get_int(RECOVER_SINCE_KEY))
+        # Randomize the time, or peers would mistake a second request for the first.
+        tx.meta.set_int(RECOVER_SINCE_KEY, max(1, since_ms - int.from_bytes(self._env.random_bytes(2), "big")))
+        tx.meta.set_int(RESTORED_AT_KEY, now_ms)
+        tx.meta.set_int(RESTORE_EPOCH_KEY, self.get_epoch(tx))
+        rollback_reports.accept_reports(tx.meta, now_ms)
+        self._recovery_requested = self.needs_rebroadcast = True
+
+    def _advance_epoch(self, tx: Transaction) -> None:
+        tx.meta.set_int("own_epoch", self.get_epoch(tx) + 1)
+
+    def _record_recovery_target(self, head: SignedHead) -> None:
+        target = self.recovery_targets.get(head.stream.number)
+        if target is None or head.version > target.version:
+            self.recovery_targets[head.stream.number] = head

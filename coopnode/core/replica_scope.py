@@ -1,0 +1,57 @@
+"""Resolve the partial-replica settings against the roster and contact statements.
+
+A member name in the settings may only match later, so resolve again after each block or contact statement. Fetching and
+dropping records is done by `p2p.sync`.
+"""
+
+from __future__ import annotations
+
+from coopnode.common.config import NodeConfig
+from coopnode.common.replica_config import ReplicaScope, parse_region, resolve_member_names
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.governance import statements
+from coopnode.storage import Transaction
+
+
+class ReplicaScopeResolver:
+    """Turns a node's replica settings into its current scope."""
+
+    def __init__(self, member_id: bytes, config: NodeConfig) -> None:
+        self._config = config
+        self.scope = ReplicaScope(member_id, ReplicaMode(config.replica), members=frozenset())
+        """What is replicated of other members' catalogs; nothing until the first `resolve`."""
+        self.problems: list[str] = []
+        """Messages for the operator about settings that match no known member."""
+        self._resolved_version = (-1, -1)
+
+    def resolve(self, tx: Transaction, membership: CoopMembership | None) -> bool:
+        """Recompute the scope; return whether it changed."""
+        config, previous = self._config, self.scope
+        members: frozenset[bytes] | None = None
+        if config.replica_members:
+            version = (
+                tx.gossip_items.get_last_topic_seq(statements.CONTACT.encode()),
+                -1 if membership is None else membership.roster.slot,
+            )
+            if version == self._resolved_version:
+                return False
+            self._resolved_version = version
+            contacts = (
+                statements.decode_statement(item.data)
+                for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
+            )
+            names = {contact.member_id: contact.fields["name"] for contact in contacts}
+            ids = () if membership is None else membership.roster.members
+            members, self.problems = resolve_member_names(config.replica_members, ids, names)
+        elif config.replica_regions:
+            members = frozenset()
+        self.scope = ReplicaScope(
+            previous.own_id,
+            ReplicaMode(config.replica),
+            members,
+            frozenset(config.replica_collections) or None,
+            tuple(map(parse_region, config.replica_regions)) or None,
+            config.replica_max_records or None,
+        )
+        return self.scope != previous

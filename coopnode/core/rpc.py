@@ -1,0 +1,191 @@
+"""Registry and argument validation for RPC operations.
+
+Each operation runs in one transaction and returns a JSON result and a `PostCommit` for the running node to act on.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import cache, wraps
+from inspect import Parameter, signature
+from typing import Any, TypeVar, get_type_hints
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, ParseError
+from coopnode.common.money import parse_price
+from coopnode.common.rpc import RpcRequest
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.storage import Transaction
+
+LegacyOperation = Callable[..., tuple[Json, PostCommit]]
+_MAX_INTEGER = 2**53
+"""No operation needs larger integers, and the database cannot store much larger ones."""
+_ERROR_PATH = re.compile(r" - at `\$\.?(.*)`$")
+
+RequestT = TypeVar("RequestT", bound=RpcRequest[Any])
+
+
+@dataclass(frozen=True, slots=True)
+class RpcOperation:
+    """Binds a request type to its handler. Create it with `query` or `mutation`."""
+
+    handler: Callable[[Transaction, NodeContext, Any], Any]
+    is_read_only: bool
+
+    @property
+    def request_type(self) -> type[RpcRequest[Any]]:
+        """The type of the handler's `request` parameter."""
+        request_type: type[RpcRequest[Any]] = get_type_hints(self.handler)["request"]
+        return request_type
+
+    def run(self, tx: Transaction, context: NodeContext, request: RpcRequest[Any]) -> tuple[Any, PostCommit]:
+        """Run the handler in `tx` and return its result with the work to do after the commit.
+
+        Raises InvalidInputError if the request holds a value that the database cannot store.
+        """
+        _validate_storable(request)
+        result = self.handler(tx, context, request)
+        return (result, PostCommit()) if self.is_read_only else result
+
+
+def query(handler: Callable[[Transaction, NodeContext, RequestT], object]) -> RpcOperation:
+    """Declare a read-only operation. The handler returns the request's result type."""
+    return RpcOperation(handler, is_read_only=True)
+
+
+def mutation(handler: Callable[[Transaction, NodeContext, RequestT], tuple[object, PostCommit]]) -> RpcOperation:
+    """Declare an operation that writes. The handler returns the request's result type and a `PostCommit`."""
+    return RpcOperation(handler, is_read_only=False)
+
+
+@dataclass(frozen=True, slots=True)
+class RegisteredOperation:
+    """An operation's handler and whether it is read-only."""
+
+    run: LegacyOperation
+    is_read_only: bool
+
+
+OPERATIONS: dict[str, RegisteredOperation] = {}
+
+
+def operation(name: str, *, reads: bool = False) -> Callable[[LegacyOperation], LegacyOperation]:
+    """Register a function as the operation `name`. With `reads`, it is read-only."""
+
+    def register(function: LegacyOperation) -> LegacyOperation:
+        OPERATIONS[name] = RegisteredOperation(_with_validation(function), reads)
+        return function
+
+    return register
+
+
+def _with_validation(function: LegacyOperation) -> LegacyOperation:
+    """Wrap an operation so that its untrusted arguments are validated against its signature."""
+
+    @wraps(function)
+    def run(*args: Any, **arguments: Any) -> tuple[Json, PostCommit]:
+        _validate_arguments(function, arguments)
+        return function(*args, **arguments)
+
+    return run
+
+
+def _validate_arguments(function: LegacyOperation, arguments: Mapping[str, Any]) -> None:
+    """Raise InvalidInputError for unknown or mistyped arguments."""
+    _validate_storable(arguments)
+    schema, extra_type = _build_argument_schema(function)
+    try:
+        msgspec.convert({name: value for name, value in arguments.items() if name in schema.__struct_fields__}, schema)
+        for name in arguments.keys() - set(schema.__struct_fields__):
+            if extra_type is None:
+                raise InvalidInputError(f"The node did not understand this: there is no '{name[:40]}' here.")
+            msgspec.convert({name: arguments[name]}, dict[str, extra_type])  # type: ignore[valid-type]
+    except msgspec.ValidationError as error:
+        path_match = _ERROR_PATH.search(str(error))
+        problem = str(error)[: path_match.start()] if path_match else str(error)
+        problem = f"{problem[:1].lower()}{problem[1:]}".replace("`", "'")
+        prefix = f"'{path_match[1]}': " if path_match else ""
+        raise InvalidInputError(f"The node did not understand this: {prefix}{problem}.") from None
+
+
+def _validate_storable(arguments: object) -> None:
+    """Raise InvalidInputError for strings and integers, at any depth, that the database cannot store."""
+    stack: list[Any] = [arguments]
+    while stack:
+        value = stack.pop()
+        if isinstance(value, msgspec.Struct):
+            stack += msgspec.structs.astuple(value)
+        elif isinstance(value, dict):
+            stack += value.keys()
+            stack += value.values()
+        elif isinstance(value, list | tuple):
+            stack += value
+        elif type(value) is int and abs(value) > _MAX_INTEGER:
+            raise InvalidInputError("The node did not understand this: a number in it is too large.")
+        elif type(value) is str and not value.isascii():
+            try:
+                value.encode()
+            except UnicodeEncodeError:  # a lone surrogate, which terminals produce for undecodable input
+                raise InvalidInputError(
+                    "The node did not understand this: a text in it has signs that are none."
+                ) from None
+
+
+@cache
+def _build_argument_schema(function: LegacyOperation) -> tuple[type[msgspec.Struct], Any]:
+    """Return a struct of the operation's keyword arguments, and the type of its `**kwargs` or None."""
+    hints, fields, extra_type = get_type_hints(function), [], None
+    for parameter in signature(function).parameters.values():
+        if parameter.kind is Parameter.VAR_KEYWORD:
+            extra_type = hints[parameter.name]
+        elif parameter.kind is Parameter.KEYWORD_ONLY:
+            is_required = parameter.default is Parameter.empty
+            fields.append(
+                (parameter.name, hints[parameter.name], msgspec.UNSET if not is_required else msgspec.NODEFAULT)
+            )
+    return msgspec.defstruct("Arguments", fields, kw_only=True), extra_type
+
+
+def require_operation(name: str) -> RegisteredOperation:
+    """Return the operation called `name`. Raises NodeError if there is none."""
+    registered = OPERATIONS.get(name)
+    if registered is None:
+        raise NodeError(f"'{name}' is not an operation of this node.", status=404, problem="not_found")
+    return registered
+
+
+def parse_date_ms(text: str) -> int:
+    """Parse a date such as "2026-12-31" to midnight UTC in milliseconds. Raises InvalidInputError."""
+    try:
+        return int(datetime.strptime(text.strip(), "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000
+    except ValueError:
+        raise InvalidInputError("Write the day like 2026-12-31.") from None
+
+
+def parse_money(text: str) -> tuple[int, str]:
+    """Parse "1200 EUR" into (minor units, ISO 4217 code). Raises InvalidInputError."""
+    amount, _, currency = text.strip().rpartition(" ")
+    if not re.fullmatch("[A-Za-z]{3}", currency) or not amount:
+        raise InvalidInputError("Write an amount with its currency, such as 1200 EUR.")
+    try:
+        return parse_price(amount, currency.upper()), currency.upper()
+    except ParseError as error:
+        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+
+
+def parse_member_id(text: str) -> bytes:
+    """Parse a hex member ID. Raises NotFoundError if it is malformed."""
+    try:
+        member_id = bytes.fromhex(text)
+    except ValueError:
+        member_id = b""
+    if len(member_id) != MEMBER_ID_BYTES:
+        raise NotFoundError("A member id has 40 hex digits.")
+    return member_id

@@ -1,0 +1,66 @@
+"""Detect a database restored from backup.
+
+A peer's cursor is an arrival sequence number, and a restored database would soon reuse those numbers for other items.
+So each start skips a random range of sequence numbers; a peer whose cursor lies in a skipped range must have synced
+with a copy that has since been lost. The publisher decides how to react.
+"""
+
+from __future__ import annotations
+
+from coopnode.storage import Transaction
+
+GAPS_KEY = "leaps"
+"""Key in `meta`: the store nonce, then for each start the last used and the last skipped number."""
+MAX_GAPS = 512
+"""Number of starts remembered. A peer that was offline for more of them reveals nothing."""
+MIN_GAP_SIZE = 1 << 12
+"""Most restores happen within this many arrivals of the backup."""
+RANDOM_BYTES, DISCARDED_BITS = 3, 4
+"""Adds up to a million numbers per gap, so that 8,000 starts fit into a four-byte cursor."""
+_NUMBER_BYTES = 8
+_ROW_BYTES = 2 * _NUMBER_BYTES
+
+
+def add_sequence_gap(tx: Transaction, instance: bytes) -> None:
+    """Skip a range of sequence numbers at startup. The random *instance* ID determines its size."""
+    last, rows = get_latest_cursor(tx), _load_gap_rows(tx)
+    if not last:
+        return  # no peer can have a cursor yet
+    if last != tx.gossip_items.get_last_seq():
+        rows = rows[:-_ROW_BYTES]  # nothing arrived since the previous start: merge the two gaps
+    tx.gossip_items.skip_seqs(MIN_GAP_SIZE + (int.from_bytes(instance[:RANDOM_BYTES], "big") >> DISCARDED_BITS))
+    row = b"".join(number.to_bytes(_NUMBER_BYTES, "big") for number in (last, tx.gossip_items.get_last_seq()))
+    tx.meta.set(GAPS_KEY, _get_store_nonce(tx) + (rows + row)[-MAX_GAPS * _ROW_BYTES :])
+
+
+def get_latest_cursor(tx: Transaction) -> int:
+    """Return the sequence number of the latest arrival, or 0: the cursor of a fully synced peer.
+
+    A trailing gap is excluded, since a backup taken before it has lost nothing.
+    """
+    numbers, last = _load_gap_bounds(tx), tx.gossip_items.get_last_seq()
+    return numbers[-2] if numbers and numbers[-1] == last else last
+
+
+def is_valid_cursor(tx: Transaction, cursor: int) -> bool:
+    """Return whether this database could have issued *cursor*, as opposed to a lost later copy."""
+    numbers = _load_gap_bounds(tx)
+    in_gap = any(last < cursor <= until for last, until in zip(numbers[::2], numbers[1::2], strict=True))
+    return cursor <= tx.gossip_items.get_last_seq() and not in_gap
+
+
+def _load_gap_bounds(tx: Transaction) -> list[int]:
+    rows = _load_gap_rows(tx)
+    return [
+        int.from_bytes(rows[offset : offset + _NUMBER_BYTES], "big") for offset in range(0, len(rows), _NUMBER_BYTES)
+    ]
+
+
+def _load_gap_rows(tx: Transaction) -> bytes:
+    """Return the gaps recorded under the current store nonce; a new generation starts with none."""
+    stored, nonce = tx.meta.get(GAPS_KEY) or b"", _get_store_nonce(tx)
+    return stored[len(nonce) :] if stored.startswith(nonce) else b""
+
+
+def _get_store_nonce(tx: Transaction) -> bytes:
+    return tx.meta.get("store_nonce") or bytes(8)

@@ -1,0 +1,199 @@
+"""Admission control and quotas for incoming goal room entries.
+
+Runs before a message is accepted and does not write to the database. Entries that others depend on are accepted from
+anyone, or the room could not progress. All others must come from current participants; invitations and removals count
+at once, even while their ancestors are missing.
+
+An entry with old parents is cheap to write but forces a full rebuild, so each member has an hourly work budget. See
+protocol/spec/goal-rooms.md.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from enum import IntEnum
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from coopnode.goal_rooms import service
+from coopnode.goal_rooms.service import REDUCER_WORK, DecodedRoomEntry, LoadedRoom, load_room
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.goal_rooms import entry
+from coopnode.protocol.goal_rooms.changes import ChangeKind
+from coopnode.protocol.limits import KIB
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+
+MAX_ROOM_ENTRIES = 30_000
+MAX_ROOM_CHANGES = 100_000
+MAX_ROOM_BYTES = 256 * KIB * KIB
+"""A room of this size accepts no more entries from others."""
+MAX_ROOTLESS_BYTES = 16 * KIB * KIB
+"""Limit for a room whose first entry is missing, so that its participants are unknown."""
+DAY_MS = 24 * 3600 * 1000
+MAX_NEW_ROOMS_PER_DAY = 100
+"""Per sending member."""
+HOUR_MS = 3600 * 1000
+MAX_WORK_PER_HOUR = 1_000_000
+"""Changes reduced per hour on behalf of one member: about 30 seconds of work."""
+_work_by_member: dict[tuple[bytes, bytes], tuple[int, int]] = {}
+"""By (own member, sender): the hour and the changes reduced in it. Reset on restart."""
+_pending_changes: WeakKeyDictionary[MessageBox, Counter[tuple[bytes, bytes]]] = WeakKeyDictionary()
+"""By (room, member): changes admitted in this transaction, which are processed together at its end."""
+
+
+class RoomMembership(IntEnum):
+    """A member's status in a room. With several participants, the lowest value applies."""
+
+    ACTIVE = 0
+    REMOVED = 1
+    LEFT = 2
+    NEVER_INVITED = 3
+
+
+def get_room_membership(
+    loaded: LoadedRoom, member_id: bytes, offered: Iterable[DecodedRoomEntry] = ()
+) -> RoomMembership:
+    """Return a member's status in a room, also counting the buyer's orphaned and *offered* entries.
+
+    A removed member receives only the removal, without its ancestors.
+    """
+    room, statuses = loaded.room, dict[bytes, RoomMembership]()
+    for participant in room.participants.values():
+        if participant.leave_entry_id is None:
+            statuses[participant.party] = RoomMembership.ACTIVE
+        else:
+            is_own = loaded.entries[participant.leave_entry_id].entry.author == participant.party
+            statuses[participant.party] = RoomMembership.LEFT if is_own else RoomMembership.REMOVED
+    orphans = [
+        decoded
+        for decoded in (*loaded.orphans, *offered)
+        if decoded.entry.author == room.buyer and decoded.payload is not None
+    ]
+    for decoded in sorted(orphans, key=lambda decoded: (decoded.entry.at_ms, decoded.entry.entry_id)):
+        for change in _decode_changes(decoded):
+            if change.get("do") in (ChangeKind.INVITE, ChangeKind.REMOVE) and type(change.get("who")) is bytes:
+                statuses[change["who"]] = (
+                    RoomMembership.ACTIVE if change["do"] == ChangeKind.INVITE else RoomMembership.REMOVED
+                )
+    return min(
+        (status for party, status in statuses.items() if get_party_member_id(party) == member_id),
+        default=RoomMembership.NEVER_INVITED,
+    )
+
+
+def _decode_changes(decoded: DecodedRoomEntry) -> Sequence[Mapping[str, Any]]:
+    """Return an entry's changes, or none if its payload is invalid."""
+    try:
+        return entry.decode_payload(decoded.entry, decoded.payload or b"")
+    except ProtocolError:
+        return ()
+
+
+@contextmanager
+def charge_work_to(mailbox: MessageBox, member_id: bytes) -> Iterator[None]:
+    """Charge the reducer work done inside the block to a member's hourly budget."""
+    before = REDUCER_WORK.changes
+    try:
+        yield
+    finally:
+        key, hour = (mailbox.context.member_id, member_id), mailbox.context.env.now_ms() // HOUR_MS
+        _work_by_member[key] = hour, _get_work_used(mailbox, member_id) + REDUCER_WORK.changes - before
+
+
+def _get_work_used(mailbox: MessageBox, member_id: bytes) -> int:
+    hour, changes = _work_by_member.get((mailbox.context.member_id, member_id), (0, 0))
+    return changes if hour == mailbox.context.env.now_ms() // HOUR_MS else 0
+
+
+def admit_message(mailbox: MessageBox, letter: DirectMessage) -> None:
+    """Reject a message that exceeds a quota. The sender keeps it and retries."""
+    with charge_work_to(mailbox, letter.member_id):
+        _check_admission(mailbox, letter)
+
+
+def _check_admission(mailbox: MessageBox, letter: DirectMessage) -> None:
+    rooms, room_id, sender = mailbox.tx.goal_rooms, letter.body["room"], letter.member_id
+    if sender == mailbox.context.member_id or "give" not in letter.body:
+        return
+    if not rooms.has_room(room_id):
+        if rooms.count_rooms_with_member(mailbox.context.env.now_ms() - DAY_MS, sender) >= MAX_NEW_ROOMS_PER_DAY:
+            raise ProtocolError(RejectionReason.QUOTA, "too many new rooms have come from you today")
+        return
+    count, size = rooms.get_size(room_id)
+    if count >= MAX_ROOM_ENTRIES or size >= MAX_ROOM_BYTES:
+        raise ProtocolError(RejectionReason.QUOTA, "this room is full here")
+    loaded, causal_order = load_room(mailbox.tx, room_id)
+    if loaded is None:
+        if size >= MAX_ROOTLESS_BYTES and all(decoded.entry.parents for decoded in _decode_entries(letter)):
+            raise ProtocolError(RejectionReason.QUOTA, "the beginning of this room has not come here yet")
+        return
+    # Cap each member's share, so that one member cannot fill the room for everyone.
+    if (
+        sum(
+            min(decoded, service.MAX_MEMBER_CHANGES)
+            for decoded in _count_changes_by_member(loaded.entries.values()).values()
+        )
+        >= MAX_ROOM_CHANGES
+    ):
+        raise ProtocolError(RejectionReason.QUOTA, "this room is full here")
+    offered = [decoded for decoded in _decode_entries(letter) if decoded.entry.entry_id not in loaded.entries]
+    buyer_entries = [
+        decoded for decoded in offered if decoded.entry.author == loaded.room.buyer and _is_authentic(mailbox, decoded)
+    ]
+    if (
+        offered
+        and get_room_membership(loaded, mailbox.context.member_id, buyer_entries) is RoomMembership.NEVER_INVITED
+    ):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "nobody here was invited into this room")
+    new = [decoded for decoded in offered if decoded.entry.entry_id not in causal_order.missing]
+    if not new:
+        return
+    if get_room_membership(loaded, sender, buyer_entries) is not RoomMembership.ACTIVE:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "you are not in this room")
+    if _get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR:
+        raise ProtocolError(
+            RejectionReason.QUOTA, "you have written so much that rests on old entries: the rest is taken in an hour"
+        )
+    incoming, pending = _count_changes_by_member(new), _pending_changes.setdefault(mailbox, Counter())
+    exceeds_quota = any(
+        pending[room_id, decoded] + count > service.MAX_MEMBER_CHANGES for decoded, count in incoming.items()
+    )
+    if exceeds_quota or any(loaded.is_over_quota(decoded) for decoded in incoming):
+        raise ProtocolError(RejectionReason.QUOTA, "there is as much of one member in this room as it takes")
+    pending.update({(room_id, decoded): count for decoded, count in incoming.items()})
+
+
+def _count_changes_by_member(entries: Iterable[DecodedRoomEntry]) -> Counter[bytes]:
+    """Count the changes in entries by signing member."""
+    counts = Counter[bytes]()
+    for decoded in entries:
+        counts[get_party_member_id(decoded.entry.author)] += entry.count_changes(decoded.payload or b"")
+    return counts
+
+
+def _decode_entries(letter: DirectMessage) -> list[DecodedRoomEntry]:
+    """Return the decodable entries of a message. Errors are reported later, on ingest."""
+    entries = []
+    for data, payload in letter.body["give"]:
+        try:
+            entries.append(DecodedRoomEntry(entry.decode_entry(data), payload))
+        except ProtocolError:
+            continue
+    return entries
+
+
+def _is_authentic(mailbox: MessageBox, decoded: DecodedRoomEntry) -> bool:
+    """Return whether the author signed the entry and its payload."""
+    membership = mailbox.context.require_membership()
+    identity = membership.get_identity(get_party_member_id(decoded.entry.author))
+    try:
+        if identity is None or decoded.payload is None:
+            return False
+        entry.verify_entry(decoded.entry, membership.coop_id, identity)
+        entry.decode_payload(decoded.entry, decoded.payload)
+    except ProtocolError:
+        return False
+    return True

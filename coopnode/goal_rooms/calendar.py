@@ -1,0 +1,179 @@
+"""iCalendar (RFC 5545) export of due dates in goal rooms.
+
+Calendar clients cannot log in, so each member has one secret URL covering its polls and rooms. Guests use their room
+link.
+"""
+
+from __future__ import annotations
+
+import hmac
+from base64 import urlsafe_b64encode
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from coopnode.common.errors import NotFoundError
+from coopnode.common.ical import escape_text, render_calendar
+from coopnode.common.schemas import Json
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.goal_rooms import notifications, service
+from coopnode.goal_rooms.guest_links import TOKEN_BYTES
+from coopnode.goal_rooms.notifications import FINISHED_STATES
+from coopnode.goal_rooms.parsing import get_item_label
+from coopnode.goal_rooms.service import MEMBER_SEAT
+from coopnode.governance import calendar
+from coopnode.governance.views import GovernanceView
+from coopnode.inventory.exporters.operations import get_seller_info
+from coopnode.protocol.goal_rooms.changes import ISSUE, OFFER, PROMISE, RENEWAL, TASK
+from coopnode.protocol.goal_rooms.models import GoalRoom
+from coopnode.protocol.messaging import messages
+from coopnode.storage import Transaction
+
+MEDIA_TYPE = calendar.MEDIA_TYPE
+CALENDAR_TOKEN_KEY = "dates_link"
+"""Key in `meta` for the encrypted calendar token."""
+_ENCRYPTION_CONTEXT = "link of the member's calendar"
+
+
+@dataclass(frozen=True, slots=True)
+class RoomDueDate:
+    """An all-day calendar event in a goal room."""
+
+    uid: str
+    """Stable for the item's lifetime, so that rescheduling updates the same event."""
+    day_ms: int
+    title: str
+    is_mine: bool
+    reminder_days: int = 1
+    """How many days in advance the assignee is reminded."""
+
+
+@operation("room.calendar", reads=True)
+def export_room_calendar(
+    tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT
+) -> tuple[Json, PostCommit]:
+    """Return a room's due dates as iCalendar text, with alarms for the participant's own."""
+    loaded = service.resolve_room(tx, context, room, seat)
+    lines = _render_events(loaded.room, messages.make_party_id(context.member_id, seat), context.env.now_ms())
+    return {
+        "calendar": render_calendar("room", [f"X-WR-CALNAME:{escape_text(loaded.room.title)}", *lines])
+    }, PostCommit()
+
+
+@operation("room.dates")
+def get_calendar_url(tx: Transaction, context: NodeContext, *, renew: bool = False) -> tuple[Json, PostCommit]:
+    """Return the member's secret calendar URL. With *renew*, replace it and revoke the old one."""
+    token = "" if renew else _load_token(tx, context)
+    if not token:
+        token = urlsafe_b64encode(context.env.random_bytes(TOKEN_BYTES)).decode()
+        tx.meta.set(
+            CALENDAR_TOKEN_KEY,
+            keystore.encrypt_secret(context.keys, token.encode(), _ENCRYPTION_CONTEXT, context.env.random_bytes),
+        )
+    path = f"/dates/{token}.ics"
+    return {"path": path, "url": get_seller_info(tx, context).url.rstrip("/") + path}, PostCommit()
+
+
+def get_calendar_path(tx: Transaction, context: NodeContext) -> str:
+    """Return the path of the member's calendar, or "" if none has been created."""
+    token = _load_token(tx, context)
+    return f"/dates/{token}.ics" if token else ""
+
+
+def render_member_calendar(tx: Transaction, context: NodeContext, token: str) -> str:
+    """Return the calendar of polls and room due dates for a token. Raises NotFoundError."""
+    expected = _load_token(tx, context)
+    if not expected or not hmac.compare_digest(expected.encode(), token.encode(errors="replace")):
+        raise NotFoundError("There is no calendar here (any more). `coopnode room dates` shows the address of yours.")
+    governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
+    unvoted = {poll["id"] for poll in governance.list_awaiting_ballot()}
+    lines = [f"X-WR-CALNAME:{escape_text(context.require_membership().roster.name)}"]
+    lines += calendar.iter_event_lines(governance.list_polls(), now_ms, unvoted)
+    for summary in tx.goal_rooms.list_summaries():
+        if summary.state != "left":
+            lines += _render_events(
+                service.require_room(tx, context, summary.room_id).room,
+                messages.make_party_id(context.member_id),
+                now_ms,
+            )
+    return render_calendar("dates", lines)
+
+
+def iter_due_dates(room: GoalRoom, party: bytes) -> Iterator[RoomDueDate]:
+    """Yield a participant's upcoming dates in a room. A closed room has only renewals."""
+    if room.get_active_participant(party) is None:
+        return
+    for renewal in room.iter_items(RENEWAL):
+        if renewal.get("ends_ms") is not None:
+            is_mine, days = (
+                party == room.buyer and notifications.needs_renewal_decision(renewal),
+                renewal.get("days", notifications.DEFAULT_NOTICE_DAYS),
+            )
+            yield RoomDueDate(
+                f"{RENEWAL}-{renewal.key.hex()}", renewal.get("ends_ms"), renewal.get("title"), is_mine, days
+            )
+    if room.outcome is not None:
+        return
+    for kind in (TASK, PROMISE, ISSUE, OFFER):
+        for renewal in room.iter_items(kind):
+            due_ms = renewal.get("until_ms" if kind == OFFER else "due_ms")
+            if due_ms is not None and renewal.get("state", "") not in FINISHED_STATES:
+                yield RoomDueDate(
+                    f"{kind}-{renewal.key.hex()}",
+                    due_ms,
+                    get_item_label(renewal).partition("\n")[0],
+                    renewal.get("who") == party,
+                )
+    for number, renewal in enumerate([] if room.adopted_proposal is None else room.adopted_proposal.terms["measures"]):
+        if "by_ms" in renewal:
+            title = f"{renewal['name']}: {renewal['to']} {renewal.get('unit', '')}".strip()
+            yield RoomDueDate(f"measure{number}-{room.room_id.hex()}", renewal["by_ms"], title, party == room.buyer)
+
+
+def _load_token(tx: Transaction, context: NodeContext) -> str:
+    """Return the calendar token, or "" if there is none or it cannot be decrypted."""
+    ciphertext = tx.meta.get(CALENDAR_TOKEN_KEY)
+    try:
+        return (
+            ""
+            if ciphertext is None
+            else keystore.decrypt_secret(context.keys, ciphertext, _ENCRYPTION_CONTEXT).decode()
+        )
+    except keystore.SecretDecryptionError:
+        return ""
+
+
+def _render_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[str]:
+    now = datetime.fromtimestamp(now_ms // 1000, UTC).strftime("%Y%m%dT%H%M%SZ")
+    for event in iter_due_dates(room, party):
+        day = _format_date(event.day_ms)
+        if day is None:
+            continue
+        yield "BEGIN:VEVENT"
+        yield f"UID:{event.uid}"
+        yield f"DTSTAMP:{now}"
+        yield f"DTSTART;VALUE=DATE:{day}"
+        yield f"SUMMARY:{escape_text(event.title)}"
+        yield f"DESCRIPTION:{escape_text(room.title)}"
+        yield "TRANSP:TRANSPARENT"
+        if event.is_mine:
+            yield "BEGIN:VALARM"
+            yield "ACTION:DISPLAY"
+            yield f"DESCRIPTION:{escape_text(event.title)}"
+            yield f"TRIGGER:-P{event.reminder_days}D"
+            yield "END:VALARM"
+        yield "END:VEVENT"
+
+
+def _format_date(time_ms: int) -> str | None:
+    """Format an iCalendar date, or return None if it is out of range."""
+    try:
+        return datetime.fromtimestamp(time_ms // 1000, UTC).strftime("%Y%m%d")
+    except (OverflowError, ValueError, OSError):
+        return None
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

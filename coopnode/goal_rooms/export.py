@@ -1,0 +1,470 @@
+"""Export of a goal room as Markdown or JSON.
+
+All room content is untrusted. It is escaped and confined, so that no participant can forge a heading, signature or
+history line.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import _
+from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.goal_rooms import service, views
+from coopnode.goal_rooms.parsing import get_item_label
+from coopnode.goal_rooms.service import MEMBER_SEAT
+from coopnode.protocol.goal_rooms.changes import ROW_PREFIX, ChangeKind
+from coopnode.protocol.goal_rooms.models import GoalRoom, RoomHistoryRecord
+from coopnode.protocol.messaging import messages
+from coopnode.storage import Transaction
+
+EXPORT_FORMATS = ("markdown", "json")
+_INLINE_MARKUP = re.compile(r"([\\`*_\[\]<>|~&#$])")
+"""Characters with a Markdown meaning anywhere in a line."""
+_BLOCK_MARKUP = re.compile(r"([-+=:]|\d{1,9}(?=[.)]))")
+"""Line prefixes that start a list, heading or table."""
+_ID_FIELDS = frozenset({"thread", "member", "task", "after", "proposal", "reference"})
+"""Binary ID fields, which appear in the JSON history but not in Markdown."""
+_BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
+_CONTROL_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
+
+
+@operation("room.export", reads=True)
+def export_room(
+    tx: Transaction, context: NodeContext, *, room: str, form: str = "markdown", seat: int = MEMBER_SEAT
+) -> tuple[Json, PostCommit]:
+    """Export a room as Markdown (`text`), or with *form* json as `whole` and `history`."""
+    if form not in EXPORT_FORMATS:
+        raise InvalidInputError(f"A room is exported as one of: {', '.join(EXPORT_FORMATS)}.")
+    loaded, party = service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
+    view = views.serialize_room(loaded.room, party, CatalogReader(tx, context), context.env.now_ms(), max_chat=None)
+    history = list(serialize_history(loaded.room))
+    if form == "json":
+        return {"room": loaded.room_id.hex(), "whole": view, "history": history}, PostCommit()
+    return {"room": loaded.room_id.hex(), "text": render_markdown(view, history)}, PostCommit()
+
+
+# History
+
+
+def serialize_history(room: GoalRoom) -> Iterator[Json]:
+    """Yield the history records in order. `before` holds the overwritten values."""
+    current_values: dict[tuple[bytes, str], Any] = {}
+    for record in room.history:
+        change = record.change or {}
+        before = {}
+        if change.get("do") == ChangeKind.PUT and record.reason is None:
+            for name, value in change.get("set", {}).items():
+                field_key = change["key"], name
+                if field_key in current_values:
+                    before[name] = _to_json_value(room, name, current_values[field_key])
+                current_values[field_key] = value
+        yield {
+            "entry": record.entry.entry_id.hex(),
+            "who": _get_participant_name(room, record.entry.author),
+            "at_ms": record.entry.at_ms,
+            "is_kept_from_us": record.change is None and record.reason is None,
+            "change": {name: _to_json_value(room, name, value) for name, value in change.items()},
+            "about": _get_changed_item_label(room, record),
+            "before": before,
+            "ignored": record.detail if record.reason is not None else "",
+        }
+
+
+def _get_changed_item_label(room: GoalRoom, record: RoomHistoryRecord) -> str:
+    """Return the label of the item that a change refers to."""
+    key = (record.change or {}).get("key")
+    item = room.items.get(key) if type(key) is bytes else None
+    return "" if item is None else get_item_label(item)
+
+
+def _get_participant_name(room: GoalRoom, party: bytes) -> str:
+    participant = room.participants.get(party)
+    return party.hex()[:12] if participant is None else participant.name
+
+
+def _to_json_value(room: GoalRoom, name: str, value: Any) -> Any:
+    """Convert a value for JSON: parties become names, and other bytes become hex."""
+    if isinstance(value, bytes):
+        return _get_participant_name(room, value) if name == "who" else value.hex()
+    if isinstance(value, Mapping):
+        return {str(key): _to_json_value(room, str(key), element) for key, element in value.items()}
+    if isinstance(value, list | tuple):
+        return [_to_json_value(room, name, element) for element in value]
+    return value
+
+
+# Escaping
+
+
+def escape_inline(value: object) -> str:
+    """Collapse text to one line and escape all Markdown and HTML syntax."""
+    text = "".join(
+        " " if unicodedata.category(char) in _CONTROL_CATEGORIES else char
+        for char in str(value)
+        if char not in _BIDI_CONTROLS
+    )
+    return _INLINE_MARKUP.sub(r"\\\1", " ".join(text.split()))
+
+
+def format_blockquote(text: str) -> Iterator[str]:
+    """Yield text as a block quote that it cannot break out of."""
+    for raw_line in text.split("\n"):
+        line = escape_inline(raw_line)
+        match = _BLOCK_MARKUP.match(line)
+        if match is not None:
+            offset = match.end() if match[0][0].isdigit() else 0
+            line = f"{line[:offset]}\\{line[offset:]}"
+        yield f"> {line}".rstrip()
+
+
+def format_date(time_ms: int | None) -> str:
+    """Format a date in ISO form, or return "" for None."""
+    return _format_time(time_ms, "%Y-%m-%d")
+
+
+def _format_time(time_ms: int | None, pattern: str = "%Y-%m-%d %H:%M") -> str:
+    try:
+        return "" if time_ms is None else datetime.fromtimestamp(time_ms / 1000, UTC).strftime(pattern)
+    except (OverflowError, ValueError, OSError):
+        return _("a far future")
+
+
+# Markdown
+
+
+def render_markdown(view: Json, history: Sequence[Json]) -> str:
+    """Render a room view and its history as Markdown."""
+    writer = _MarkdownWriter()
+    writer.add_heading(1, escape_inline(view["title"]))
+    writer.add_facts((_("Begun"), _format_time(view["begun_ms"])), (_("Seen by"), view["me"]))
+    for outcome in filter(None, (view["closing"], *reversed(view["before"]))):
+        writer.add_heading(2, _("How it has ended"))
+        writer.add_facts(
+            (_("Result"), _format_result(outcome["result"])),
+            (_("When"), _format_time(outcome["at_ms"])),
+            (_("Goal"), outcome["title"]),
+        )
+        writer.add_quote(outcome["why"])
+        writer.add_quote(outcome["goal"] if outcome["goal"] != outcome["title"] else "", _("Goal"))
+    if view["terms"] is not None:
+        writer.add_heading(2, _("Goal and measures"))
+        _write_proposal(writer, view["terms"], view["measures"])
+    if view["measured_before"]:
+        writer.add_heading(2, _("Measured for goals before"))
+    writer.add_table(
+        (_("Measure"), _("Day"), _("Measured"), _("By"), _("Remark")),
+        (
+            (
+                reading["measure"],
+                format_date(reading["on_ms"] or reading["at_ms"]),
+                reading["value"],
+                reading["author"],
+                reading["text"],
+            )
+            for reading in view["measured_before"]
+        ),
+    )
+    for proposal in view["proposals"]:
+        writer.add_heading(2, _("Proposed, and not signed by all"))
+        _write_proposal(writer, proposal, proposal["measures"])
+    _write_scenarios(writer, view["scenarios"])
+    _write_plan(writer, view)
+    _write_follow_up(writer, view)
+    writer.add_heading(2, _("People"))
+    for proposal in view["people"]:
+        state = "" if proposal["is_in"] else _("not here any more")
+        writer.add_item(
+            proposal["name"],
+            (_("Role"), proposal["role"]),
+            (_("Member"), proposal["member_name"]),
+            ("", state),
+            ("", proposal["why"]),
+        )
+    writer.add_heading(2, _("Talk"))
+    for proposal in view["talk"]:
+        writer.add_item(proposal["who"], ("", _format_time(proposal["at_ms"])), text=proposal["text"])
+    writer.add_heading(2, _("History"))
+    writer.add_paragraph(_("Everything that was written, with what was written over and what has changed nothing."))
+    for proposal in history:
+        writer.add_item(proposal["who"], ("", _format_time(proposal["at_ms"])), *_describe_history_record(proposal))
+    return writer.render()
+
+
+class _MarkdownWriter:
+    """Markdown builder that escapes the values of facts, items, quotes and tables."""
+
+    def __init__(self) -> None:
+        self._lines: list[str] = []
+
+    def add_heading(self, level: int, text: str) -> None:
+        """Add a heading. *text* must be trusted or already escaped."""
+        self._lines += ["", f"{'#' * level} {text}", ""]
+
+    def add_paragraph(self, text: str) -> None:
+        """Add a paragraph of trusted text."""
+        self._lines += [text, ""]
+
+    def add_facts(self, *rows: tuple[str, object]) -> None:
+        """Add one line per name and value, skipping empty values."""
+        self._lines += [f"- {name}: {escape_inline(value)}" for name, value in rows if value not in (None, "")]
+        self._lines.append("")
+
+    def add_quote(self, text: str | None, label: str = "") -> None:
+        """Add untrusted text as a block quote."""
+        if text:
+            self._lines += [*([f"{label}:", ""] if label else ()), *format_blockquote(text), ""]
+
+    def add_item(self, title: object, *details: tuple[str, object], text: str | None = None) -> None:
+        """Add a list item with its details."""
+        parts = [
+            f"{name}: {escape_inline(value)}" if name else escape_inline(value)
+            for name, value in details
+            if value not in (None, "")
+        ]
+        self._lines.append(" · ".join([f"- **{escape_inline(title) or '–'}**", *parts]))
+        if text:
+            self._lines += ["", *(f"  {line}" for line in format_blockquote(text)), ""]
+
+    def add_table(self, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
+        """Add a table, unless it has no rows."""
+        lines = [f"| {' | '.join('' if cell is None else escape_inline(cell) for cell in row)} |" for row in rows]
+        if lines:
+            self._lines += [f"| {' | '.join(columns)} |", f"|{'---|' * len(columns)}", *lines, ""]
+
+    def render(self) -> str:
+        """Return the document with consecutive blank lines collapsed."""
+        return re.sub(r"\n{3,}", "\n\n", "\n".join(self._lines)).strip("\n") + "\n"
+
+
+def _format_result(result: str) -> str:
+    return {"reached": _("reached"), "partly": _("partly reached"), "not_reached": _("not reached")}.get(result, result)
+
+
+def _write_proposal(writer: _MarkdownWriter, proposal: Json, metrics: Sequence[Json]) -> None:
+    writer.add_quote(proposal["goal"])
+    writer.add_quote(proposal["problem"], _("Problem"))
+    writer.add_quote(proposal["constraints"], _("Constraints"))
+    writer.add_facts(
+        (_("Budget"), proposal["budget"] and proposal["budget"]["text"]),
+        (_("Proposed by"), f"{proposal['who']}, {_format_time(proposal['at_ms'])}"),
+        (_("Why"), proposal["why"]),
+        *(
+            (_("Signed by"), f"{signature['who']}, {_format_time(signature['at_ms'])}")
+            for signature in proposal["signed"]
+        ),
+        *((_("Not signed by"), name) for name in proposal["missing"]),
+        *((_("Declined by"), f"{refusal['who']}: {refusal['why']}") for refusal in proposal["declined"]),
+    )
+    writer.add_table(
+        (_("Measure"), _("Unit"), _("From"), _("To"), _("Until"), _("Now"), _("How it is measured")),
+        (
+            (
+                metric["name"],
+                metric["unit"],
+                metric["from"],
+                metric["to"],
+                format_date(metric["by_ms"]),
+                metric.get("now"),
+                metric["how"],
+            )
+            for metric in metrics
+        ),
+    )
+    readings = [(metric["name"], reading) for metric in metrics for reading in metric.get("readings", ())]
+    writer.add_table(
+        (_("Measure"), _("Day"), _("Measured"), _("By"), _("Remark")),
+        (
+            (
+                name,
+                format_date(reading["on_ms"] or reading["at_ms"]),
+                reading["value"],
+                reading["author"],
+                reading["text"],
+            )
+            for name, reading in readings
+        ),
+    )
+
+
+def _write_scenarios(writer: _MarkdownWriter, scenarios: Sequence[Json]) -> None:
+    if scenarios:
+        writer.add_heading(2, _("Scenarios"))
+    for scenario in scenarios:
+        writer.add_heading(3, escape_inline(scenario["name"]))
+        writer.add_facts(
+            (_("Chosen"), (scenario["why"] or _("yes")) if scenario["chosen"] else ""), (_("By"), scenario["author"])
+        )
+        writer.add_quote(scenario["text"])
+        writer.add_table(
+            (_("Line"), _("As written"), _("Low"), _("Likely"), _("High")),
+            (
+                (row["name"], row["said"], row["low"], row["likely"], row["high"] or row["trouble"])
+                for row in scenario["rows"]
+            ),
+        )
+
+
+def _write_plan(writer: _MarkdownWriter, view: Json) -> None:
+    """Write tasks, promises, orders and offers."""
+    if view["tasks"]:
+        writer.add_heading(2, _("Plan"))
+    for task in view["tasks"]:
+        after = ", ".join(str(prerequisite["title"]) for prerequisite in task["after"])
+        writer.add_item(
+            task["title"],
+            ("", _("milestone") if task["milestone"] else ""),
+            *(
+                (_("State"), task["state"]),
+                (_("Who"), task["who"]),
+                (_("Until"), format_date(task["due_ms"])),
+                (_("After"), after),
+            ),
+            *((_("Evidence"), evidence) for evidence in task["evidence"]),
+            *_describe_conflicts(task),
+            text=task["text"],
+        )
+        if task["needs"]:
+            writer.add_quote(task["needs"], _("Needed for it"))
+    if view["promises"]:
+        writer.add_heading(2, _("Promises"))
+    for task in view["promises"]:
+        taken = {"yes": _("taken on"), "no": _("not taken on")}.get(task["taken"], _("not answered"))
+        details = [
+            (_("Who"), task["who"]),
+            (_("Until"), format_date(task["due_ms"])),
+            ("", taken),
+            (_("Why"), task["why"]),
+        ]
+        writer.add_item(task["author"], *details, *_describe_conflicts(task), text=task["text"])
+    if view["orders"]:
+        writer.add_heading(2, _("Orders"))
+    titles = {task["key"]: task["title"] for task in view["tasks"]}
+    writer.add_table(
+        (_("Order"), _("Number"), _("From"), _("State"), _("Total"), _("For")),
+        (
+            (
+                order["title"],
+                order["number"],
+                order["owner"],
+                order["status"],
+                order["total"] and order["total"]["text"],
+                titles.get(order["task"]),
+            )
+            for order in view["orders"]
+        ),
+    )
+    if view["offers"]:
+        writer.add_heading(2, _("Offers"))
+    for task in view["offers"]:
+        goods = ", ".join(listing["sku"] for listing in task["goods"])
+        details = [(_("Price"), task["price"]), (_("Until"), format_date(task["until_ms"])), (_("Articles"), goods)]
+        writer.add_item(task["author"], *details, text=task["text"])
+
+
+def _write_follow_up(writer: _MarkdownWriter, view: Json) -> None:
+    """Write issues, renewals and hours of help."""
+    if view["issues"]:
+        writer.add_heading(2, _("Issues"))
+    for issue in view["issues"]:
+        solved = _("solved") if issue["state"] == "solved" else _("open")
+        details = (
+            ("", solved),
+            (_("Who"), issue["who"]),
+            (_("Until"), format_date(issue["due_ms"])),
+            (_("Answer"), issue["answer"]),
+        )
+        writer.add_item(issue["author"], *details, *_describe_conflicts(issue), text=issue["text"])
+    if view["renewals"]:
+        writer.add_heading(2, _("What runs out"))
+    for issue in view["renewals"]:
+        answer = {"next": _("it is the next goal"), "end": _("it ends")}.get(issue["answer"], "")
+        facts = (
+            (_("Until"), format_date(issue["ends_ms"])),
+            (_("Who"), issue["who"]),
+            ("", answer),
+            (_("Why"), issue["why"]),
+        )
+        writer.add_item(issue["title"], *facts, *_describe_conflicts(issue), text=issue["text"])
+    if view["hours"]:
+        writer.add_heading(2, _("Hours of help"))
+    writer.add_table(
+        (_("Day"), _("Who"), _("Hours"), _("Remark")),
+        (
+            (format_date(log_item["on_ms"]), log_item["who"], f"{log_item['minutes'] / 60:.2f}", log_item["text"])
+            for log_item in view["hours"]
+        ),
+    )
+
+
+def _describe_conflicts(item: Json) -> Iterator[tuple[str, object]]:
+    """Yield an item's conflicting edits."""
+    for conflict in item["beside"]:
+        yield (
+            _("At the same time"),
+            f"{conflict['who']}: {conflict['field'].removeprefix(ROW_PREFIX)} = {_format_field(conflict)}",
+        )
+
+
+def _format_field(field: Json) -> object:
+    is_date = str(field["field"]).endswith("_ms") and type(field["value"]) is int
+    return format_date(field["value"]) if is_date else _format_value(field["value"])
+
+
+def _format_value(value: object) -> object:
+    """Format booleans, maps and lists as readable text."""
+    if isinstance(value, bool):
+        return _("yes") if value else _("no")
+    if isinstance(value, Mapping):
+        minor, currency = value.get("budget_minor"), value.get("currency")
+        if type(minor) is int and type(currency) is str:
+            rest = {name: element for name, element in value.items() if name not in ("budget_minor", "currency")}
+            value = {**rest, "budget": format_minor(minor, currency)}
+        return ", ".join(
+            f"{name}: {_format_field({'field': name, 'value': element})}" for name, element in value.items()
+        )
+    return "; ".join(str(_format_value(element)) for element in value) if isinstance(value, list) else value
+
+
+def _describe_history_record(record: Json) -> Iterator[tuple[str, object]]:
+    """Yield the labeled parts of a history record. A rejected change may have any shape."""
+    change = record["change"]
+    if record["is_kept_from_us"]:
+        yield "", _("talk from before your time")
+    for name, value in change.items():
+        if name in ("set", "add", "drop") and isinstance(value, Mapping):
+            for field, new in value.items():
+                text = _format_field({"field": field, "value": new})
+                if field in record["before"]:
+                    before = _format_field({"field": field, "value": record["before"][field]})
+                    text = f"{_or_dash(before)} → {_or_dash(text)}"
+                if field not in _ID_FIELDS:
+                    yield _format_field_name(field if name == "set" else f"{name} {field}"), _or_dash(text)
+        elif name in ("do", "key"):
+            yield "", value if name == "do" else record["about"]
+        elif name not in _ID_FIELDS:
+            yield _format_field_name(name), _format_field({"field": name, "value": value})
+    if record["ignored"]:
+        yield _("It has changed nothing"), record["ignored"]
+
+
+def _or_dash(value: object) -> object:
+    return "–" if value in (None, "") else value
+
+
+def _format_field_name(name: str) -> str:
+    """Return a readable label for a field or table row."""
+    return escape_inline(name.removeprefix(ROW_PREFIX).removesuffix("_ms").replace("_", " "))
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,126 @@
+"""Guests hosted by this node in goal rooms, and recovery of their links.
+
+A guest who loses their link cannot prove their identity. Only the hosting member, whose node already writes for them,
+can issue a new one. This revokes the old link and emails the guest if possible, so a takeover is noticed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
+from coopnode.common.config import is_email_address
+from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_input
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.goal_rooms import guest_links, notifications, service
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.messaging import messages
+from coopnode.storage import Transaction
+from coopnode.storage.tables.goal_rooms import RoomGuestRow, RoomSummaryRow
+
+MAX_LISTED_GUESTS = 200
+"""Guests of the most recently changed rooms are listed first."""
+
+
+@operation("room.guests", reads=True)
+def list_guests(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return the guests this node hosts, including in rooms that its member is not in."""
+    return {
+        "guests": _serialize_guests(tx, context, tx.goal_rooms.list_guest_summaries()[:MAX_LISTED_GUESTS])
+    }, PostCommit()
+
+
+def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable[RoomSummaryRow]) -> list[Json]:
+    rows = []
+    for summary in summaries:
+        loaded, _ = service.load_room(tx, summary.room_id)
+        participant = (
+            None
+            if loaded is None
+            else loaded.room.get_active_participant(messages.make_party_id(context.member_id, summary.seat))
+        )
+        if loaded is None or participant is None:
+            continue
+        email = next(
+            (guest.email for guest in tx.goal_rooms.list_guests(summary.room_id) if guest.seat == summary.seat), ""
+        )
+        rows.append(
+            {
+                "room": summary.room_id.hex(),
+                "title": summary.title,
+                "seat": summary.seat,
+                "name": participant.name,
+                "role": summary.role,
+                "state": summary.state,
+                "email": email,
+                "begun_ms": loaded.room.created_at_ms,
+                "changed_ms": summary.changed_ms,
+            }
+        )
+    return rows
+
+
+@operation("room.link")
+def reissue_guest_link(tx: Transaction, context: NodeContext, *, room: str, guest: str) -> tuple[Json, PostCommit]:
+    """Issue a new link for a guest, revoke the old one and notify the guest by email."""
+    room_query = " ".join(room.split()).casefold()
+    summaries = [
+        summary for summary in tx.goal_rooms.list_guest_summaries() if _matches_room(summary, room_query)
+    ]  # Not capped like the list.
+    row = _resolve_guest(_serialize_guests(tx, context, summaries), guest)
+    room_id = bytes.fromhex(row["room"])
+    token = guest_links.issue_guest_token(tx, context, room_id, row["seat"], row["email"])
+    mailbox = MessageBox(tx, context)
+    if row["email"]:
+        notifications.queue_notifications(mailbox, room_id, row["seat"], [notifications.RoomNotificationKind.LINK])
+    return {"link": token, "room": row["room"], "seat": row["seat"], "name": row["name"]}, mailbox.post_commit
+
+
+def parse_email(text: str) -> str:
+    """Return a validated email address, or "" if empty. Raises InvalidInputError."""
+    email = text.strip()
+    if email and not is_email_address(email):
+        raise InvalidInputError(f"'{truncate_input(email)}' is no e-mail address: write one like rosa@example.org.")
+    return email
+
+
+def set_guest_email(tx: Transaction, guest: RoomGuestRow, email: str) -> tuple[Json, PostCommit]:
+    """Set a guest's email address for link recovery. Raises InvalidInputError.
+
+    It can be set only once; otherwise a link holder could make this node email arbitrary addresses.
+    """
+    if guest.email:
+        raise InvalidInputError("This node knows an address of yours already.")
+    if not parse_email(email):
+        raise InvalidInputError("Write your e-mail address.")
+    tx.goal_rooms.save_guest(replace(guest, email=parse_email(email)))
+    return {"email": parse_email(email)}, PostCommit()
+
+
+def _matches_room(summary: RoomSummaryRow, room_query: str) -> bool:
+    """Return whether the query is a prefix of the room's ID or title."""
+    if not room_query:
+        return False
+    by_id = len(room_query) >= MIN_ID_PREFIX_LENGTH and summary.room_id.hex().startswith(room_query)
+    return by_id or " ".join(summary.title.split()).casefold().startswith(room_query)
+
+
+def _resolve_guest(rows: list[Json], guest: str) -> Json:
+    """Return the guest matching a name prefix. Raises NotFoundError or InvalidInputError."""
+    query = " ".join(guest.split()).casefold()
+    matches = [row for row in rows if query and row["name"].casefold().startswith(query)]
+    matches = [row for row in matches if row["name"].casefold() == query] or matches
+    if not matches:
+        raise NotFoundError(
+            f"Your node has no guest '{truncate_input(guest)}' in such a room. `coopnode room guests` lists them all."
+        )
+    if len(matches) > 1:
+        raise InvalidInputError("Several guests could be meant: write more of the name, and the id of the room.")
+    return matches[0]
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,302 @@
+"""Replication of goal room entries to participants by direct message.
+
+A node derives what it owes each peer from the room state, so replication tolerates duplicate messages, long outages and
+data loss. See protocol/spec/goal-rooms.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import logging
+from collections.abc import Iterable, Sequence
+
+from coopnode.goal_rooms import admission, key_rotation, notifications, orders, reminders, service
+from coopnode.goal_rooms.admission import RoomMembership
+from coopnode.goal_rooms.service import LoadedRoom
+from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol import validation
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.goal_rooms import entry, visibility
+from coopnode.protocol.goal_rooms.causal_order import CausalOrder
+from coopnode.protocol.goal_rooms.entry import ROOM_ENTRY_KIND, ROOM_ID_BYTES, RoomEntry
+from coopnode.protocol.goal_rooms.visibility import EntryVisibility
+from coopnode.protocol.limits import KIB, MAX_ENTRY_BYTES, MAX_ENTRY_TEXT_BYTES
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id, make_party_id
+
+log = logging.getLogger(__name__)
+THREAD_PERIOD_MS = 24 * 3600 * 1000
+"""Each period starts a new thread, because writing a message reads its whole thread."""
+UNJOINED_ROOM_TTL_MS = 30 * THREAD_PERIOD_MS
+MAX_MESSAGES_PER_PERIOD = 500
+"""Requests for missing entries go unanswered after this many messages to a peer in one period."""
+MAX_BATCH_BYTES = 512 * KIB
+"""Larger batches are split across messages."""
+MAX_BATCH_ENTRIES = 1_000
+REQUEST_RETRY_MS = 10 * 60 * 1000
+
+_ENTRY_ROW = validation.tuple_of(
+    ("entry", validation.blob(65, MAX_ENTRY_BYTES + 64)),
+    ("words", validation.nullable(validation.blob(messages.SALT_BYTES + 1, MAX_ENTRY_TEXT_BYTES))),
+)
+_IDS = validation.array(validation.binary(32), 1, MAX_BATCH_ENTRIES)
+
+
+def derive_thread_id(room_id: bytes, sender: bytes, recipient: bytes, now_ms: int) -> bytes:
+    """Return the ID of the current thread from one node to another for a room."""
+    period = (now_ms // THREAD_PERIOD_MS).to_bytes(4, "big")
+    preimage = b"coopnode/room/v1\0" + room_id + sender + recipient + period
+    return hashlib.sha256(preimage).digest()[: messages.THREAD_ID_BYTES]
+
+
+# Sending
+
+
+def handle_new_entries(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
+    """Update summaries, notify local participants and forward entries after new ones are stored."""
+    loaded, causal_order = service.load_room(mailbox.tx, room_id)
+    if loaded is None:
+        return
+    rooms, own_id, applied = mailbox.tx.goal_rooms, mailbox.context.member_id, _get_newly_applied(causal_order, new)
+    membership, was_removed = admission.get_room_membership(loaded, own_id), rooms.is_removed(room_id)
+    is_removed = membership is RoomMembership.REMOVED
+    rooms.set_removed(room_id, is_removed=is_removed)
+    notifications.update_summaries(mailbox, loaded, applied, was_removed=is_removed and not was_removed)
+    orders.track_attached_orders(mailbox, loaded)
+    reminders.schedule_reminders(mailbox, loaded)
+    if is_removed:
+        rooms.set_delivery_pending(room_id, is_pending=False)
+        if not was_removed:
+            _cancel_deliveries(mailbox, room_id)
+        return
+    if membership is RoomMembership.NEVER_INVITED or not mailbox.can_send:
+        rooms.set_delivery_pending(room_id)
+        return
+    # Joins and departures change what each peer is owed. Otherwise only our own entries are due.
+    participants = loaded.room.participants.values()
+    needs_full_sync = room_id in rooms.list_pending_deliveries() or any(
+        participant.join_entry_id in applied or participant.leave_entry_id in applied for participant in participants
+    )
+    own = [
+        room_entry
+        for room_entry in causal_order.order
+        if room_entry.entry_id in applied and get_party_member_id(room_entry.author) == own_id
+    ]
+    rooms.set_delivery_pending(room_id, is_pending=False)
+    active_members = _get_recipients(loaded)
+    for member_id in sorted(active_members - {own_id}) if needs_full_sync or own else ():
+        _send_entries(
+            mailbox,
+            loaded,
+            member_id,
+            visibility.get_entries_to_forward(loaded.room, causal_order, own_id, member_id) if needs_full_sync else own,
+        )
+    for participant in participants if needs_full_sync else ():
+        # A member we removed receives only the removal.
+        if participant.leave_entry_id is not None and get_party_member_id(participant.party) not in active_members:
+            departure = loaded.entries[participant.leave_entry_id].entry
+            if get_party_member_id(departure.author) == own_id != get_party_member_id(participant.party):
+                _send_entries(mailbox, loaded, get_party_member_id(participant.party), [departure])
+
+
+def _get_recipients(loaded: LoadedRoom) -> frozenset[bytes]:
+    """Return the members who may receive entries, excluding those removed by an orphaned entry."""
+    member_ids = visibility.get_active_members(loaded.room)
+    return frozenset(
+        member_id
+        for member_id in member_ids
+        if admission.get_room_membership(loaded, member_id) is RoomMembership.ACTIVE
+    )
+
+
+def _get_newly_applied(causal_order: CausalOrder, new: Iterable[bytes]) -> frozenset[bytes]:
+    """Return the IDs that *new* entries made applicable: themselves and their descendants."""
+    applied = set(new)
+    for room_entry in causal_order.order if applied else ():
+        if not applied.isdisjoint(room_entry.parents):
+            applied.add(room_entry.entry_id)
+    return frozenset(entry_id for entry_id in applied if entry_id in causal_order)
+
+
+def _send_entries(mailbox: MessageBox, loaded: LoadedRoom, member_id: bytes, owed: Sequence[RoomEntry]) -> None:
+    """Send a member the entries it lacks, preceded by the invitations of both members."""
+    rooms = mailbox.tx.goal_rooms
+    invitations = [*_get_invitations(loaded, member_id), *_get_invitations(loaded, mailbox.context.member_id)]
+    missing_ids = rooms.filter_undelivered(
+        loaded.room_id, member_id, {room_entry.entry_id for room_entry in (*invitations, *owed)}
+    )
+    if not any(room_entry.entry_id in missing_ids for room_entry in owed):
+        return
+    unsent = {
+        room_entry.entry_id: room_entry for room_entry in (*invitations, *owed) if room_entry.entry_id in missing_ids
+    }
+    batch: list[list[bytes | None]] = []
+    size = 0
+    rooms.mark_delivered(loaded.room_id, member_id, unsent)
+    for entry_id, room_entry in unsent.items():
+        include_payload = (
+            visibility.get_visibility(loaded.room, loaded.causal_order, member_id, room_entry)
+            is not EntryVisibility.HEADER_ONLY
+        )
+        row = [room_entry.signed.to_bytes(), loaded.entries[entry_id].payload if include_payload else None]
+        row_size = sum(len(part or b"") for part in row)
+        if batch and (size + row_size > MAX_BATCH_BYTES or len(batch) == MAX_BATCH_ENTRIES):
+            _send_message(mailbox, loaded.room_id, member_id, {"give": batch})
+            batch, size = [], 0
+        batch.append(row)
+        size += row_size
+    _send_message(mailbox, loaded.room_id, member_id, {"give": batch})
+
+
+def _get_invitations(loaded: LoadedRoom, member_id: bytes) -> list[RoomEntry]:
+    """Return the entries that added a member's participants."""
+    return [
+        loaded.entries[participant.join_entry_id].entry
+        for participant in loaded.room.participants.values()
+        if get_party_member_id(participant.party) == member_id
+    ]
+
+
+def _cancel_deliveries(mailbox: MessageBox, room_id: bytes) -> None:
+    """Cancel our pending messages for a room we were removed from, since no peer would accept them."""
+    for pending in mailbox.tx.messages.list_unacknowledged():
+        stored = mailbox.tx.messages.get(pending.message_id)
+        letter = None if stored is None else messages.decode_direct_message(stored.data)
+        if letter is None or letter.kind != ROOM_ENTRY_KIND or letter.body["room"] != room_id:
+            continue
+        if letter.member_id != mailbox.context.member_id:
+            continue  # This one is being returned to an author who lost it.
+        mailbox.tx.messages.mark_delivered(pending.message_id, pending.member_id, None)
+        entry_ids = [entry.decode_entry(data).entry_id for data, _ in letter.body.get("give", ())]
+        mailbox.tx.goal_rooms.mark_undelivered(room_id, pending.member_id, entry_ids)  # Resend if invited again.
+
+
+def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: dict[str, object]) -> None:
+    thread_id = derive_thread_id(room_id, mailbox.context.member_id, member_id, mailbox.context.env.now_ms())
+    mailbox.send(ROOM_ENTRY_KIND, {"room": room_id, **body}, thread_id=thread_id, to=[make_party_id(member_id)])
+
+
+# Receiving
+
+
+def _validate_message(letter: DirectMessage, _: DirectMessage | None) -> None:
+    """Reject a message that is malformed or not from one member's node to another's."""
+    if len(letter.recipients) != 1 or letter.author[-1] or letter.recipients[0][-1]:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "entries of a room go from one member's node to another's")
+    validation.check_fields(
+        letter.body,
+        {"room": validation.binary(ROOM_ID_BYTES)},
+        {"give": validation.array(_ENTRY_ROW, 1, MAX_BATCH_ENTRIES), "want": _IDS, "have": _IDS},
+    )
+
+
+def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Process a thread's new messages."""
+    rooms, new = mailbox.tx.goal_rooms, dict[tuple[bytes, bytes], list[bytes]]()
+    for count, data in mailbox.tx.messages.list_after(thread_id, rooms.get_thread_cursor(thread_id)):
+        letter = messages.decode_direct_message(data)
+        rooms.set_thread_cursor(thread_id, count)
+        room_id, sender = letter.body["room"], letter.member_id
+        if "give" in letter.body:
+            new.setdefault((room_id, sender), []).extend(_ingest_entries(mailbox, room_id, letter))
+        if sender != mailbox.context.member_id and "want" in letter.body and mailbox.can_send:
+            _serve_entry_request(mailbox, room_id, sender, letter.body["want"], letter.body.get("have", ()))
+    for (room_id, sender), entry_ids in new.items():
+        if entry_ids:
+            with admission.charge_work_to(mailbox, sender):
+                service.run_new_entries_hooks(mailbox, room_id, entry_ids)
+        _request_missing_entries(mailbox, room_id, sender)
+
+
+def _ingest_entries(mailbox: MessageBox, room_id: bytes, letter: DirectMessage) -> list[bytes]:
+    """Store a message's entries and return the IDs of the new ones."""
+    stored_ids, new_ids = [], []
+    for data, payload in letter.body.get("give", ()):
+        try:
+            result = service.ingest_entry(mailbox, room_id, data, payload)
+        except ProtocolError as error:
+            log.warning("an entry of room %s was not taken: %s", room_id.hex(), error)
+            continue
+        if result is not None:
+            room_entry, is_new = result
+            stored_ids.append(room_entry.entry_id)
+            new_ids += [room_entry.entry_id] if is_new else []
+    if new_ids:
+        mailbox.tx.goal_rooms.add_room(room_id, mailbox.context.env.now_ms())
+    # Our own messages are returned by their recipient.
+    peer = next(iter(letter.recipients)) if letter.member_id == mailbox.context.member_id else letter.author
+    mailbox.tx.goal_rooms.mark_delivered(room_id, get_party_member_id(peer), stored_ids)
+    return new_ids
+
+
+def _request_missing_entries(mailbox: MessageBox, room_id: bytes, member_id: bytes) -> None:
+    """Request missing ancestors from a member's node, rate-limiting repeated requests."""
+    rooms, now_ms = mailbox.tx.goal_rooms, mailbox.context.env.now_ms()
+    causal_order = service.load_room(mailbox.tx, room_id)[1]
+    if (
+        not causal_order.missing
+        or member_id == mailbox.context.member_id
+        or not mailbox.can_send
+        or rooms.is_removed(room_id)
+    ):
+        return
+    rooms.set_delivery_pending(room_id)
+    # Rotate through the IDs, since a peer could name thousands of parents that do not exist.
+    missing = sorted(causal_order.missing)
+    first = now_ms // REQUEST_RETRY_MS * MAX_BATCH_ENTRIES % len(missing) if len(missing) > MAX_BATCH_ENTRIES else 0
+    requested = missing[first : first + MAX_BATCH_ENTRIES]
+    if not rooms.record_entry_request(
+        room_id, hashlib.sha256(b"".join(requested)).digest(), now_ms, now_ms - REQUEST_RETRY_MS
+    ):
+        return
+    body: dict[str, object] = {"want": requested}
+    if causal_order.tips:
+        body["have"] = sorted(causal_order.tips)[:MAX_BATCH_ENTRIES]
+    _send_message(mailbox, room_id, member_id, body)
+
+
+def _serve_entry_request(
+    mailbox: MessageBox, room_id: bytes, member_id: bytes, requested_ids: Iterable[bytes], known_ids: Iterable[bytes]
+) -> None:
+    """Send requested entries to a member who is in the room."""
+    loaded, causal_order = service.load_room(mailbox.tx, room_id)
+    if loaded is None or member_id not in _get_recipients(loaded):
+        return
+    own_id = mailbox.context.member_id
+    thread_id = derive_thread_id(room_id, own_id, member_id, mailbox.context.env.now_ms())
+    if mailbox.load_thread(thread_id).next_numbers.get(make_party_id(own_id), 0) >= MAX_MESSAGES_PER_PERIOD:
+        return
+    entries = visibility.get_requested_entries(causal_order, requested_ids, known_ids)
+    resend_ids = (
+        {room_entry.entry_id for room_entry in (*entries, *_get_invitations(loaded, member_id))} if entries else ()
+    )
+    mailbox.tx.goal_rooms.mark_undelivered(room_id, member_id, resend_ids)
+    _send_entries(mailbox, loaded, member_id, entries)
+
+
+def _run_maintenance(mailbox: MessageBox) -> None:
+    """Run periodic room tasks, send deferred entries and request missing ones from another peer."""
+    orders.post_order_updates(mailbox)
+    reminders.send_due_reminders(mailbox)
+    key_rotation.announce_key_rotation(mailbox)
+    rooms, now_ms, own_id = mailbox.tx.goal_rooms, mailbox.context.env.now_ms(), mailbox.context.member_id
+    for room_id in rooms.list_pending_deliveries() if mailbox.can_send else ():
+        service.run_new_entries_hooks(mailbox, room_id, ())
+        loaded, causal_order = service.load_room(mailbox.tx, room_id)
+        is_invited = (
+            loaded is not None and admission.get_room_membership(loaded, own_id) is not RoomMembership.NEVER_INVITED
+        )
+        if not is_invited and rooms.get_received_ms(room_id) < now_ms - UNJOINED_ROOM_TTL_MS:
+            rooms.delete_room(room_id)  # We were never invited, or no peer has the first entry.
+        elif causal_order.missing:
+            candidates = rooms.list_holders(room_id) if loaded is None else visibility.get_active_members(loaded.room)
+            others = sorted(set(candidates) - {own_id})
+            if others:
+                _request_missing_entries(mailbox, room_id, others[now_ms // REQUEST_RETRY_MS % len(others)])
+
+
+service.NEW_ENTRIES_HOOKS.append(handle_new_entries)
+MESSAGE_HANDLERS[ROOM_ENTRY_KIND] = MessageHandler(
+    _validate_message, _handle_thread, _run_maintenance, lambda _: True, admission.admit_message
+)

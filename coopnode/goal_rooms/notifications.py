@@ -1,0 +1,239 @@
+"""Pending actions, summaries and notifications for local participants of goal rooms.
+
+Notifications are only queued here. Pages, webhooks and email each deliver them once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from enum import StrEnum
+
+from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.goal_rooms.changes import ISSUE, ORDER, PROMISE, RENEWAL, TASK, ChangeKind
+from coopnode.protocol.goal_rooms.models import (
+    GoalProposal,
+    GoalRoom,
+    RoomChange,
+    RoomHistoryRecord,
+    RoomItem,
+    RoomParticipant,
+)
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.storage.tables.goal_rooms import RoomSummaryRow
+from coopnode.storage.tables.notifications import DeliveryChannel
+
+NOTIFICATION_SCOPE = "room"
+"""Distinguishes room notifications from those of orders. A guest's scope has the seat appended."""
+FINISHED_STATES = frozenset({"done", "dropped", "solved"})
+DAY_MS = 24 * 3600 * 1000
+DEFAULT_NOTICE_DAYS = 30
+"""How many days before expiry the buyer is asked about a renewal, unless the item sets its own."""
+
+
+class PendingRoomAction(StrEnum):
+    """An action that a room needs from a participant."""
+
+    SIGN = "sign"
+    PROMISE = "promise"
+    RENEWAL = "renewal"
+
+
+class RoomNotificationKind(StrEnum):
+    """The events that room participants are notified of."""
+
+    INVITED = "invited"
+    REMOVED = "removed"
+    PROPOSED = "proposed"
+    SIGNED = "signed"
+    PROMISED = "promised"
+    TASK = "task"
+    ISSUE = "issue"
+    ORDER = "order"
+    CHAT = "said"
+    CLOSED = "closed"
+    TESTIMONIAL = "vouched"
+    DUE = "due"
+    EXPIRING = "ends"
+    LINK = "link"
+
+
+def get_notification_scope(seat: int) -> str:
+    """Return the scope under which a seat's notifications are stored."""
+    return NOTIFICATION_SCOPE if seat == MEMBER_SEAT else f"{NOTIFICATION_SCOPE}{seat}"
+
+
+def update_summaries(
+    mailbox: MessageBox, loaded: LoadedRoom, new: Collection[bytes], *, was_removed: bool = False
+) -> None:
+    """Update the room summary of each local participant and queue notifications for *new* entries.
+
+    *was_removed* means all local participants were just removed, possibly by an entry whose ancestors they will not
+    receive.
+    """
+    room, context = loaded.room, mailbox.context
+    changed_ms = min(
+        max((record.entry.at_ms for record in room.history), default=room.created_at_ms), context.env.now_ms()
+    )
+    records = [record for record in room.history if record.entry.entry_id in new and record.reason is None]
+    for participant in room.participants.values():
+        if get_party_member_id(participant.party) != context.member_id:
+            continue
+        seat = participant.party[-1]
+        is_active = participant.is_active and not mailbox.tx.goal_rooms.is_removed(loaded.room_id)
+        state = "left" if not is_active else "closed" if room.outcome is not None else "open"
+        mailbox.tx.goal_rooms.save_summary(
+            RoomSummaryRow(
+                loaded.room_id,
+                seat,
+                room.title,
+                participant.role.value,
+                state,
+                " ".join(get_pending_actions(room, participant, context.env.now_ms())) if is_active else "",
+                sum(other.is_active for other in room.participants.values()),
+                min(iter_due_times(room, participant.party), default=0) if state == "open" else 0,
+                changed_ms,
+            )
+        )
+        _notify_of_changes(mailbox, loaded, participant, records, was_removed=was_removed)
+
+
+def get_pending_actions(room: GoalRoom, participant: RoomParticipant, now_ms: int) -> list[PendingRoomAction]:
+    """Return the actions needed from an active participant. A closed room has only renewals."""
+    pending = []
+    if room.outcome is None:
+        if participant.party in room.signers and any(
+            is_unanswered_by(proposal, participant.party) for proposal in get_pending_proposals(room)
+        ):
+            pending.append(PendingRoomAction.SIGN)
+        if any(
+            promise.get("who") == participant.party and not promise.is_answered for promise in room.iter_items(PROMISE)
+        ):
+            pending.append(PendingRoomAction.PROMISE)
+    if participant.party == room.buyer and any(
+        needs_renewal_decision(renewal) and get_notice_time_ms(renewal) <= now_ms
+        for renewal in room.iter_items(RENEWAL)
+    ):
+        pending.append(PendingRoomAction.RENEWAL)
+    return pending
+
+
+def needs_renewal_decision(renewal: RoomItem) -> bool:
+    """Return whether the buyer has yet to decide on a renewal's current expiry date."""
+    return renewal.get("ends_ms") is not None and renewal.get("for_ms") != renewal.get("ends_ms")
+
+
+def get_notice_time_ms(renewal: RoomItem) -> int:
+    """Return when the buyer is first asked about a renewal."""
+    return int(renewal.get("ends_ms") - renewal.get("days", DEFAULT_NOTICE_DAYS) * DAY_MS)
+
+
+def get_pending_proposals(room: GoalRoom) -> list[GoalProposal]:
+    """Return the current goal's proposals that follow the adopted one and could still be adopted."""
+    since = (
+        room.adopted_proposal.proposal_id
+        if room.adopted_proposal is not None
+        else room.past_outcomes[-1].entry_id
+        if room.past_outcomes
+        else None
+    )
+    entry_ids = [record.entry.entry_id for record in room.history]
+    later = entry_ids if since is None else entry_ids[entry_ids.index(since) + 1 :]
+    proposals = [room.proposals[entry_id] for entry_id in dict.fromkeys(later) if entry_id in room.proposals]
+    return [proposal for proposal in proposals if not proposal.is_adopted and not is_declined(room, proposal)]
+
+
+def is_declined(room: GoalRoom, proposal: GoalProposal) -> bool:
+    """Return whether a required signer has declined a proposal. Others cannot block it."""
+    return any(map(room.is_signer, proposal.declined))
+
+
+def is_unanswered_by(proposal: GoalProposal, party: bytes) -> bool:
+    """Return whether a party has neither signed nor declined a proposal."""
+    return party not in proposal.agreed and party not in proposal.declined
+
+
+def iter_due_times(room: GoalRoom, party: bytes) -> Iterator[int]:
+    """Yield the due times of a party's unfinished tasks, promises and issues."""
+    for kind in (TASK, PROMISE, ISSUE):
+        for item in room.iter_items(kind):
+            if item.get("who") == party and item.get("due_ms") and item.get("state", "") not in FINISHED_STATES:
+                yield item.get("due_ms")
+
+
+def _notify_of_changes(
+    mailbox: MessageBox,
+    loaded: LoadedRoom,
+    participant: RoomParticipant,
+    records: Sequence[RoomHistoryRecord],
+    *,
+    was_removed: bool,
+) -> None:
+    """Notify a participant of others' changes. An invitation suppresses all other notifications."""
+    if participant.leave_entry_id is not None:  # A former participant is notified only of their departure.
+        records = [record for record in records if record.entry.entry_id == participant.leave_entry_id]
+    kinds = dict.fromkeys(
+        kind
+        for record in records
+        if record.entry.author != participant.party and (kind := _classify_change(loaded.room, participant, record))
+    )
+    if RoomNotificationKind.INVITED in kinds:
+        kinds = {RoomNotificationKind.INVITED: None}
+    if was_removed:
+        kinds = {RoomNotificationKind.REMOVED: None}
+    queue_notifications(mailbox, loaded.room_id, participant.party[-1], kinds)
+
+
+def queue_notifications(mailbox: MessageBox, room_id: bytes, seat: int, kinds: Iterable[RoomNotificationKind]) -> None:
+    """Queue notifications, at most one of each kind until the participant views the room."""
+    notices, scope = mailbox.tx.notifications, get_notification_scope(seat)
+    email = next((guest.email for guest in mailbox.tx.goal_rooms.list_guests(room_id) if guest.seat == seat), "")
+    channels = order_notifications.get_notification_channels(
+        mailbox.context.config, is_guest=seat != MEMBER_SEAT, has_email=bool(email)
+    )
+    if seat != MEMBER_SEAT:
+        channels |= {DeliveryChannel.WEB}  # Otherwise an absent guest would get an email for every message.
+    for kind in kinds:
+        if not notices.has_unseen(room_id, scope, kind):
+            notices.add(room_id, scope, kind.value, mailbox.context.env.now_ms(), channels)
+
+
+def _classify_change(
+    room: GoalRoom, participant: RoomParticipant, record: RoomHistoryRecord
+) -> RoomNotificationKind | None:
+    """Return the notification that another's change triggers for a participant, if any."""
+    change = record.change or {}
+    kind = change.get("do")
+    if kind in (ChangeKind.INVITE, ChangeKind.REMOVE):
+        if change["who"] != participant.party:
+            return None
+        return RoomNotificationKind.INVITED if kind == ChangeKind.INVITE else RoomNotificationKind.REMOVED
+    if kind == ChangeKind.PROPOSE:
+        return RoomNotificationKind.PROPOSED if participant.party in room.signers else None
+    if kind == ChangeKind.AGREE:
+        return (
+            RoomNotificationKind.SIGNED
+            if room.adopted_proposal is not None and room.adopted_proposal.proposal_id == change["proposal"]
+            else None
+        )
+    if kind == ChangeKind.TESTIMONIAL:
+        return RoomNotificationKind.TESTIMONIAL if change["who"] == participant.party else None
+    if kind == ChangeKind.PUT:
+        return _classify_item_change(room.items[change["key"]], change, participant.party)
+    return (
+        {ChangeKind.CHAT: RoomNotificationKind.CHAT, ChangeKind.CLOSE: RoomNotificationKind.CLOSED}.get(
+            ChangeKind(kind)
+        )
+        if kind
+        else None
+    )
+
+
+def _classify_item_change(item: RoomItem, change: RoomChange, party: bytes) -> RoomNotificationKind | None:
+    fields = change.get("set", {})
+    if item.kind in (TASK, PROMISE) and "who" in fields and item.get("who") == party:
+        return RoomNotificationKind.TASK if item.kind == TASK else RoomNotificationKind.PROMISED
+    if item.kind == ISSUE and "text" in fields:
+        return RoomNotificationKind.ISSUE
+    return RoomNotificationKind.ORDER if item.kind == ORDER and "title" in fields else None

@@ -1,0 +1,308 @@
+"""Parsing of user input for goal room actions: participants, dates, numbers and item keys.
+
+Input comes from forms, the CLI and the API, so any value may be a string.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from coopnode.catalog import member_names
+from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, truncate_input
+from coopnode.common.money import parse_number
+from coopnode.core.rpc import parse_date_ms
+from coopnode.protocol.goal_rooms.models import GoalRoom, RoomItem
+
+_METRIC = re.compile(r"(?P<name>[^:\[]+?) ?(?:\[(?P<unit>[^\]]+)\])? ?:(?P<rest>[^(]*)(?:\((?P<how>.+)\))?")
+_DEADLINE = re.compile(r"\b(?:by )?(\d{4}-\d\d-\d\d)$")
+_VALUE = re.compile(r"(-?[\d.,' ]*\d) ?(%|(?!by$)[^\W\d][^\d ]*)?")
+"""A number with an optional unit."""
+ActionInput = Mapping[str, Any]
+
+
+LIST_FIELDS = frozenset({"measures", "rows", "after", "evidence", "goods"})
+"""Multi-valued fields: a list, or a string with one value per line."""
+MULTILINE_FIELDS = frozenset({"table", "needs", "order"})
+"""Multi-line text fields, which API clients may send as lists."""
+_METRIC_FIELDS = ("name", "unit", "from", "to", "by", "how")
+_BOOLEANS = {"yes": True, "true": True, "on": True, "1": True, "no": False, "false": False, "off": False, "0": False}
+_CURRENCY_SYMBOLS = {"€": "EUR", "£": "GBP"}
+"""Symbols that identify exactly one currency."""
+MAX_DIGITS = 15
+
+
+def normalize_input(action: str, names: Sequence[str], form: object) -> ActionInput:
+    """Normalize an action's input to strings and lists of strings.
+
+    Raises InvalidInputError for unknown fields, so that typos are not silently ignored.
+    """
+    if not isinstance(form, Mapping):
+        raise InvalidInputError(f"Send what belongs to '{action}' by the names of its fields: {', '.join(names)}.")
+    fields: dict[str, Any] = {}
+    for name, value in form.items():
+        if name not in names:
+            raise InvalidInputError(f"'{action}' has no field '{truncate_input(name)}'. It has: {', '.join(names)}.")
+        is_list = isinstance(value, list | tuple) and name in LIST_FIELDS | MULTILINE_FIELDS
+        values = (
+            [
+                _normalize_metric(element) if name == "measures" else _normalize_scalar(name, element)
+                for element in value
+            ]
+            if is_list
+            else []
+        )
+        fields[name] = (
+            "\n".join(values)
+            if is_list and name in MULTILINE_FIELDS
+            else values
+            if is_list
+            else _normalize_scalar(name, value)
+        )
+    return fields
+
+
+def _normalize_metric(value: object) -> Any:
+    """Normalize a metric to a string or a mapping of strings."""
+    if not isinstance(value, Mapping):
+        return _normalize_scalar("measures", value)
+    if not value.keys() <= set(_METRIC_FIELDS):
+        raise InvalidInputError(f"A measure has these fields: {', '.join(_METRIC_FIELDS)}.")
+    return {name: _normalize_scalar(name, part) for name, part in value.items()}
+
+
+def _normalize_scalar(name: str, value: object) -> str:
+    """Convert a scalar to a string. Raises InvalidInputError for other values."""
+    if value is None:
+        return ""
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    try:
+        string = str(value) if isinstance(value, str | int | float) else None
+        if string is not None and string.encode():
+            return string
+    except ValueError:  # A lone surrogate or an integer too long to format.
+        string = None
+    if string is None and name in LIST_FIELDS | MULTILINE_FIELDS:
+        raise InvalidInputError(f"'{name}' is sent as a text, or as a list of texts.")
+    if string is None:
+        raise InvalidInputError(f"'{name}' is sent as a text.")
+    return string
+
+
+def get_text(form: ActionInput, name: str, default: str = "") -> str:
+    """Return a field's text, stripped and with normalized line endings."""
+    return str(form.get(name, default) or "").replace("\r\n", "\n").replace("\r", "\n").strip()
+
+
+def require_text(form: ActionInput, name: str, error_message: str) -> str:
+    """Return a field's text. Raises InvalidInputError with *error_message* if it is empty."""
+    value = get_text(form, name)
+    if not value:
+        raise InvalidInputError(error_message)
+    return value
+
+
+def get_line(form: ActionInput, name: str) -> str:
+    """Return a field's text collapsed to one line."""
+    return " ".join(get_text(form, name).split())
+
+
+def get_bool(form: ActionInput, name: str) -> bool:
+    """Parse a checkbox or yes/no field. Raises InvalidInputError for other values."""
+    value = get_text(form, name).casefold()
+    if value and value not in _BOOLEANS:
+        raise InvalidInputError(f"'{name}' is yes or no, not '{truncate_input(value)}'.")
+    return bool(value) and _BOOLEANS[value]
+
+
+def get_date_ms(form: ActionInput, name: str) -> int | None:
+    """Parse a date such as 2027-06-30 to its first millisecond, or None. Raises InvalidInputError."""
+    value = get_text(form, name)
+    at_ms = parse_date_ms(value) if value else None
+    if at_ms is not None and at_ms < 0:
+        raise InvalidInputError("This day is too long ago: write one like 2026-12-31.")
+    return at_ms
+
+
+def normalize_money(value: str) -> str:
+    """Rewrite an amount with a trailing currency code: "€ 1200" becomes "1200 EUR"."""
+    match = re.fullmatch(r"([A-Za-z]{3}|\D)?\s*(\d.*?)\s*([A-Za-z]{3}|\D)?", value.strip())
+    if match is None or bool(match[1]) == bool(match[3]):
+        return value
+    symbol = match[1] or match[3]
+    return f"{match[2]} {_CURRENCY_SYMBOLS.get(symbol, symbol)}"
+
+
+def normalize_decimal(raw: str, unit: str = "") -> str:
+    """Convert a number, optionally followed by *unit*, to wire form: "5.200,50" becomes "5200.5".
+
+    Raises InvalidInputError.
+    """
+    digits = raw.strip().replace("−", "-")
+    if unit and digits.casefold().endswith(unit.casefold()):
+        digits = digits[: -len(unit)].rstrip()
+    try:
+        value = parse_number(digits.removeprefix("-")) * (-1 if digits.startswith("-") else 1)
+    except ParseError as error:
+        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+    formatted = format(value.normalize(), "f")
+    if sum(map(str.isdigit, formatted)) > MAX_DIGITS:
+        raise InvalidInputError(f"'{truncate_input(raw)}' has too many digits.")
+    return "0" if formatted == "-0" else formatted
+
+
+def parse_hours(hours: str, max_hours: int, min_minutes: int = 1) -> int:
+    """Convert hours such as "1.5" to minutes. Raises InvalidInputError."""
+    total_minutes = round(60 * float(normalize_decimal(hours, "h")))
+    if not min_minutes <= total_minutes <= max_hours * 60:
+        at_least = "a minute at least, " if min_minutes else ""
+        raise InvalidInputError(f"Write how many hours it was, such as 1.5: {at_least}{max_hours} hours at most.")
+    return total_minutes
+
+
+def resolve_participant(room: GoalRoom, query: str) -> bytes:
+    """Return the active party matching a name, name prefix or hex ID.
+
+    Raises NotFoundError or InvalidInputError.
+    """
+    names_by_party = {
+        participant.party: participant.name for participant in room.participants.values() if participant.is_active
+    }
+    needle = query.strip().casefold()
+    exact = [
+        party_id for party_id, name in names_by_party.items() if party_id.hex() == needle or name.casefold() == needle
+    ]
+    matches = exact or [
+        party_id for party_id, name in names_by_party.items() if needle and name.casefold().startswith(needle)
+    ]
+    if len(matches) == 1:
+        return matches[0]
+    if not matches:
+        raise NotFoundError(
+            f"Nobody in this room is called '{truncate_input(query)}'. In it: {', '.join(names_by_party.values())}."
+        )
+    raise InvalidInputError(
+        f"Several people in this room are called '{truncate_input(query)}': write more of the name."
+    )
+
+
+def resolve_assignee(room: GoalRoom, form: ActionInput) -> bytes | None:
+    """Return the party named in `who`, or None if it is empty."""
+    value = get_text(form, "who")
+    return resolve_participant(room, value) if value else None
+
+
+def resolve_item(room: GoalRoom, query: str, kind: str = "") -> RoomItem:
+    """Return the item, optionally of one kind, matching a prefix of its key or text.
+
+    Raises NotFoundError or InvalidInputError.
+    """
+    needle = " ".join(query.split()).casefold()
+    items = [item for item in room.items.values() if item.is_visible and kind in ("", item.kind)]
+    by_key = [
+        item for item in items if len(needle) >= member_names.MIN_ID_PREFIX_LENGTH and item.key.hex().startswith(needle)
+    ]
+    matches = by_key or [item for item in items if needle and get_item_label(item).casefold().startswith(needle)]
+    exact = [item for item in matches if get_item_label(item).casefold() == needle] if len(matches) > 1 else matches
+    if len(exact) == 1:
+        return exact[0]
+    if not matches:
+        raise NotFoundError(f"There is {f'no {kind}' if kind else 'nothing'} '{truncate_input(query)}' in this room.")
+    raise InvalidInputError(
+        f"Several begin with '{truncate_input(query)}': write more of it, or the key that the room shows beside it."
+    )
+
+
+def get_item_label(item: RoomItem) -> str:
+    """Return an item's title, name or text."""
+    return next((str(item.get(name)) for name in ("title", "name", "text") if item.get(name)), "")
+
+
+# Metrics and tables
+
+
+def parse_metrics(rows: Iterable[ActionInput | str] | str) -> list[dict[str, Any]]:
+    """Parse goal metrics, skipping empty rows. Raises InvalidInputError.
+
+    Each is a line such as "Energy [kWh]: 5200 -> 2600 by 2027-06-30 (meter)", or a mapping with `name`, `unit`, `from`,
+    `to`, `by` and `how`.
+    """
+    metrics = []
+    for row in rows.splitlines() if isinstance(rows, str) else rows:
+        parts: ActionInput = row if isinstance(row, Mapping) else _split_metric_line(row)
+        if not any(get_text(parts, name) for name in ("name", "to", "from")):
+            continue
+        metric: dict[str, Any] = {
+            "name": " ".join(require_text(parts, "name", "Say what is measured.").split()),
+            "to": normalize_decimal(require_text(parts, "to", "Say what number is to be reached.")),
+        }
+        for name in ("unit", "how"):
+            if get_line(parts, name):
+                metric[name] = get_line(parts, name)
+        if get_text(parts, "from"):
+            metric["from"] = normalize_decimal(get_text(parts, "from"))
+        if get_text(parts, "by"):
+            metric["by_ms"] = get_date_ms(parts, "by")
+        metrics.append(metric)
+    return metrics
+
+
+def _split_metric_line(row: str) -> ActionInput:
+    """Split a one-line metric into its fields. Raises InvalidInputError."""
+    line = " ".join(row.split())  # Runs of spaces would cause regex backtracking.
+    match = _METRIC.fullmatch(line)
+    if not line:
+        return {}
+    rest = "" if match is None else match["rest"].strip()
+    deadline = _DEADLINE.search(rest)
+    values = (rest if deadline is None else rest[: deadline.start()]).replace("→", "->").replace("−", "-").split("->")
+    value_matches = [_VALUE.fullmatch(part.strip()) for part in values]
+    if match is None or len(value_matches) > 2 or None in value_matches:
+        raise InvalidInputError(
+            "Write a measure like this: Energy [kWh]: 5200 -> 2600 by 2027-06-30 (read off the meter)"
+        )
+    numbers = [(value_match[1], value_match[2] or "") for value_match in value_matches if value_match is not None]
+    return {
+        "name": match["name"],
+        "unit": match["unit"] or numbers[-1][1],
+        "from": numbers[0][0] if len(numbers) > 1 else "",
+        "to": numbers[-1][0],
+        "by": "" if deadline is None else deadline[1],
+        "how": match["how"] or "",
+    }
+
+
+def parse_scenario_table(table: str, *, allow_empty: bool = False) -> dict[str, str]:
+    """Parse "name = value" lines, and "name =" with *allow_empty*. Raises InvalidInputError."""
+    parsed: dict[str, str] = {}
+    for raw_line in table.splitlines():
+        if not raw_line.strip():
+            continue
+        name, separator, value = raw_line.partition("=")
+        if not separator or not name.strip() or not (value.strip() or allow_empty):
+            raise InvalidInputError(
+                f"'{truncate_input(raw_line)}' is no line of a table: write a name, =, and a number or formula."
+            )
+        if " ".join(name.split()).casefold() in map(str.casefold, parsed):  # Formula references would be ambiguous.
+            raise InvalidInputError(f"'{truncate_input(name)}' stands in the table twice.")
+        parsed[" ".join(name.split())] = " ".join(value.split())
+    return parsed
+
+
+def diff_fields(existing: RoomItem | None, fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Return only the changed fields, so that unchanged ones cannot cause conflicts."""
+    if existing is None:
+        return {name: value for name, value in fields.items() if value not in (None, "", False) or name == "who"}
+    return {name: value for name, value in fields.items() if existing.get(name, _EMPTY.get(type(value))) != value}
+
+
+_EMPTY: Mapping[type, Any] = {str: "", bool: False}
+
+
+def get_list(form: ActionInput, name: str) -> Sequence[str]:
+    """Return a multi-valued field, given as a list or with one value per line."""
+    value = form.get(name, ())
+    values = value.splitlines() if isinstance(value, str) else value
+    return [" ".join(str(element).split()) for element in values if str(element).strip()]

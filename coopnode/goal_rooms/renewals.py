@@ -1,0 +1,80 @@
+"""Renewal actions for contracts, licenses and warranties.
+
+A decision applies to one expiry date. Renewing sets a new date, before which the buyer is asked again. Renewals are the
+only items that can change after a goal is closed.
+"""
+
+from __future__ import annotations
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.goal_rooms import parsing
+from coopnode.goal_rooms.actions import (
+    ChangeDict,
+    RoomActor,
+    build_put_change,
+    get_edited_item,
+    get_required_field,
+    pick_text_fields,
+    room_action,
+)
+from coopnode.goal_rooms.export import format_date
+from coopnode.goal_rooms.notifications import DEFAULT_NOTICE_DAYS
+from coopnode.goal_rooms.parsing import ActionInput, diff_fields, get_date_ms, get_text, require_text, resolve_item
+from coopnode.protocol.goal_rooms.changes import MAX_NOTICE_DAYS, RENEWAL, ChangeKind
+
+RENEWAL_DECISIONS = ("renew", "next", "end")
+
+
+@room_action("renewal", "title", "ends", "days", "who", "text", "key")
+def save_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    """Add a renewal, or edit one by `key`.
+
+    Fields: `title`, `ends` (last day), `days` (notice period), `who` (provider) and `text`.
+    """
+    existing = get_edited_item(actor, form, RENEWAL)
+    fields: ChangeDict = {
+        "title": get_required_field(form, "title", existing, "Say what runs out."),
+        **pick_text_fields(form, "text"),
+    }
+    if "who" in form:
+        fields["who"] = parsing.resolve_assignee(actor.room, form)
+    if "ends" in form or existing is None:
+        fields["ends_ms"] = get_date_ms(form, "ends")
+        if fields["ends_ms"] is None:
+            raise InvalidInputError("Say on which day it runs out, such as 2028-03-31.")
+    if get_text(form, "days"):
+        fields["days"] = _parse_notice_days(get_text(form, "days"))
+    return build_put_change(actor, RENEWAL, existing, diff_fields(existing, fields))
+
+
+@room_action("renew", "key", "answer", "until", "why")
+def decide_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
+    """Decide on the renewal `key`: `answer` is renew, next or end, with a reason in `why`.
+
+    With renew, `until` is the new last day. With next, it becomes the next goal, which starts at once if the current
+    one is closed.
+    """
+    item = resolve_item(actor.room, require_text(form, "key", "Say what runs out."), RENEWAL)
+    decision, ends_ms = get_text(form, "answer").lower(), item.get("ends_ms")
+    if decision not in RENEWAL_DECISIONS:
+        raise InvalidInputError("Say what becomes of it: renew, next or end.")
+    if ends_ms is None:
+        raise InvalidInputError("Say first on which day it runs out.")
+    fields: ChangeDict = {"answer": decision, "for_ms": ends_ms, "why": get_text(form, "why")}
+    if decision == "renew":
+        until_ms = get_date_ms(form, "until")
+        if until_ms is None or until_ms <= ends_ms:
+            raise InvalidInputError(f"Say until when it is renewed: a day after {format_date(ends_ms)}.")
+        fields["ends_ms"] = until_ms
+    changes = build_put_change(actor, RENEWAL, item, fields)
+    if decision == "next" and actor.room.outcome is not None:
+        changes.append({"do": ChangeKind.NEXT_GOAL, "title": item.get("title")})
+    return changes
+
+
+def _parse_notice_days(raw: str) -> int:
+    if not (raw.isascii() and raw.isdigit() and len(raw) < 4 and int(raw) <= MAX_NOTICE_DAYS):
+        raise InvalidInputError(
+            f"Write the days as a whole number up to {MAX_NOTICE_DAYS}, such as {DEFAULT_NOTICE_DAYS}."
+        )
+    return int(raw)

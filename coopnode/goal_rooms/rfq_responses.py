@@ -1,0 +1,427 @@
+"""Responses to requests for quotation (RFQs), and opening goal rooms from them.
+
+A response is a direct message between two members, so responders never see each other's responses. When a responder is
+invited to a room, their own node reposts the response there; no one writes on another's behalf.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+
+from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.goal_rooms import operations, service
+from coopnode.goal_rooms.parsing import ActionInput, get_list
+from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.goal_rooms import rfq_response
+from coopnode.protocol.goal_rooms.changes import ITEM_KEY_BYTES, OFFER, ChangeKind, RoomRole
+from coopnode.protocol.goal_rooms.rfq_response import RFQ_RESPONSE_KIND, RfqResponseKind
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.sales.storefronts.sections import resolve_member
+from coopnode.shopping import rfqs as shopping_rfqs
+from coopnode.shopping.rfqs import PublishedRfq
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel
+from coopnode.storage.tables.rfq_responses import RfqResponseRow
+
+log = logging.getLogger(__name__)
+DAY_MS = 24 * 3600 * 1000
+MAX_RESPONSES_PER_DAY = 100
+"""Maximum RFQs of this node that one member may respond to per day, to limit spam."""
+MAX_RESPONSE_REVISIONS = 50
+"""Maximum revisions of one response."""
+RESPONSE_RETENTION_MS = 400 * DAY_MS
+"""Longer than any RFQ can stay open."""
+NOTIFICATION_SCOPE, NOTIFICATION_KIND = "wanted", "answered"
+"""Scope and kind of response notifications, which are stored with those of orders and rooms."""
+
+
+# Responder
+
+
+@operation("wanted.answer")
+def respond_to_rfq(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    member: str,
+    wish: str,
+    text: str,
+    kind: str = RfqResponseKind.OFFER,
+    goods: Sequence[str] | str = (),
+) -> tuple[Json, PostCommit]:
+    """Respond to a member's RFQ with an `offer`, `help`, or `goal` (discuss the goal first).
+
+    *wish* is the RFQ's key or title prefix, and *goods* are own SKUs. A new response to the same RFQ replaces the
+    previous one.
+    """
+    requester_id = resolve_member(tx, context, member)
+    if requester_id == context.member_id:
+        raise InvalidInputError("This is your own wish: others answer it.")
+    if kind not in set(RfqResponseKind):
+        raise InvalidInputError("Answer with an offer, with the goal, or with help.")
+    if not text.strip():
+        raise InvalidInputError("Write a word about it: the other member reads it.")
+    rfq, skus = _resolve_rfq(tx, context, requester_id, wish), get_list({"goods": goods}, "goods")
+    for sku in skus:
+        if own_records.get_own_record(tx, context, LISTING, records.make_listing_key(sku)) is None:
+            raise NotFoundError(f"You have no article '{sku}'.")
+    thread_id = rfq_response.derive_response_thread_id(requester_id, context.member_id, rfq.key)
+    previous = tx.rfq_responses.get(thread_id)
+    if previous is not None and _has_open_room(tx, previous):
+        raise InvalidInputError("You work on this together already: write it in the goal room.")
+    body = {"wanted": rfq.key, "kind": str(kind), "text": text.strip().replace("\r\n", "\n")}
+    mailbox = MessageBox(tx, context)
+    try:
+        mailbox.send(
+            RFQ_RESPONSE_KIND,
+            body | ({"goods": skus} if skus else {}),
+            thread_id=thread_id,
+            to=[messages.make_party_id(requester_id)],
+        )
+    except ProtocolError as error:
+        raise InvalidInputError(f"This cannot be answered: {error.detail}.", problem=error.reason.value) from error
+    return {
+        "answer": thread_id.hex(),
+        "member": requester_id.hex(),
+        "member_name": rfq.member_name,
+        "title": rfq.title,
+    }, (mailbox.post_commit)
+
+
+def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, text: str) -> PublishedRfq:
+    """Return a member's RFQ by key or title prefix. Raises NotFoundError or InvalidInputError."""
+    catalog, query = CatalogReader(tx, context), " ".join(text.split()).casefold()
+    rfqs = list(shopping_rfqs.iter_member_rfqs(tx, catalog, requester_id, context.env.now_ms()))
+    exact = [rfq for rfq in rfqs if query in (rfq.key, rfq.title.casefold())]
+    matches = exact or [rfq for rfq in rfqs if query and rfq.title.casefold().startswith(query)]
+    if not matches:
+        raise NotFoundError(
+            f"{catalog.get_member_name(requester_id)} is not looking for '{text}' (any more). `coopnode wanted "
+            "list` has all."
+        )
+    if len(matches) > 1:
+        raise InvalidInputError(
+            f"{catalog.get_member_name(requester_id)} looks for several things that begin with '{text}': write "
+            "more of it."
+        )
+    if matches[0].kind == shopping_rfqs.HELP_OFFER:
+        raise InvalidInputError(
+            f"{catalog.get_member_name(requester_id)} offers this help: ask for it with `coopnode wanted ask`."
+        )
+    return matches[0]
+
+
+# Requester
+
+
+@operation("wanted.answers", reads=True)
+def list_rfq_responses(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return the responses that this member has received and sent, newest first."""
+    catalog, responses, own_id = CatalogReader(tx, context), tx.rfq_responses.list_all(), context.member_id
+    return {
+        "answers": [
+            _serialize_response(tx, context, catalog, response, response.responder)
+            for response in responses
+            if response.requester == own_id
+        ],
+        "given": [
+            _serialize_response(tx, context, catalog, response, response.requester)
+            | {
+                "trouble": next(
+                    (
+                        pending.last_error
+                        for pending in tx.messages.list_unacknowledged(response.thread_id)
+                        if pending.attempts
+                    ),
+                    "",
+                )
+            }
+            for response in responses
+            if response.responder == own_id
+        ],
+    }, PostCommit()
+
+
+def _serialize_response(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, response: RfqResponseRow, other_member_id: bytes
+) -> Json:
+    now_ms = context.env.now_ms()
+    rfq = shopping_rfqs.find_rfq(tx, catalog, response.requester, response.rfq_key, now_ms)
+    return {
+        "answer": response.thread_id.hex(),
+        "member": other_member_id.hex(),
+        "member_name": catalog.get_member_name(other_member_id),
+        "wanted": response.rfq_key,
+        "title": "" if rfq is None else rfq.title,
+        "is_wanted": rfq is not None and not rfq.is_expired(now_ms),
+        "kind": response.kind,
+        "text": response.text,
+        "goods": response.skus.splitlines(),
+        "at_ms": response.at_ms,
+        "room": None if response.room_id is None else response.room_id.hex(),
+    }
+
+
+@operation("wanted.meet")
+def open_room_from_responses(
+    tx: Transaction, context: NodeContext, *, answers: Sequence[str], title: str = ""
+) -> tuple[Json, PostCommit]:
+    """Continue in a goal room with the authors of the given responses to one RFQ, and return the room.
+
+    Name a response by ID or author. An RFQ has one open room, which later responders join. A new room proposes the
+    RFQ's purpose as its goal.
+    """
+    chosen = list(
+        {
+            response.thread_id: response for response in (_resolve_response(tx, context, text) for text in answers)
+        }.values()
+    )
+    if not chosen:
+        raise InvalidInputError("Say with whose answer you want to go on.")
+    key = chosen[0].rfq_key
+    if any(response.rfq_key != key for response in chosen):
+        raise InvalidInputError("These are answers to different wishes: each has a room of its own.")
+    # Helpers join as experts, who do not sign.
+    roles = {
+        response.responder.hex(): RoomRole.EXPERT if response.kind == RfqResponseKind.HELP else RoomRole.SELLER
+        for response in chosen
+    }
+    post_commit, room = PostCommit(), _find_rfq_room(tx, context, key)
+    present: set[str] = set()
+    if room is None:
+        rfq = shopping_rfqs.find_rfq(tx, CatalogReader(tx, context), context.member_id, key, context.env.now_ms())
+        room_title = title.strip() or ("" if rfq is None else rfq.title)
+        present = {
+            member for member, role in roles.items() if role == RoomRole.SELLER
+        }  # Invite first, so that they are signers.
+        view, post_commit = operations.open_room(
+            tx,
+            context,
+            title=room_title,
+            invite=sorted(present),
+            goal=None if rfq is None else _build_initial_goal(rfq),
+            wanted=key,
+        )
+        room_id = view["room"]
+    else:
+        present = {
+            messages.get_party_member_id(response.party).hex()
+            for response in room.room.participants.values()
+            if response.is_active
+        }
+        room_id = room.room_id.hex()
+    for member, role in roles.items():
+        if member not in present:
+            post_commit.merge(operations.invite_participant(tx, context, room=room_id, member=member, role=role)[1])
+    view = operations.show_room(tx, context, room=room_id)[0]
+    for response in chosen:
+        tx.rfq_responses.set_room(response.thread_id, bytes.fromhex(view["room"]))
+    return view, post_commit
+
+
+def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqResponseRow:
+    """Return a received response by ID or author. Raises NotFoundError or InvalidInputError."""
+    responses = [response for response in tx.rfq_responses.list_all() if response.requester == context.member_id]
+    query = text.strip().casefold()
+    matches = [
+        response
+        for response in responses
+        if len(query) >= MIN_ID_PREFIX_LENGTH and response.thread_id.hex().startswith(query)
+    ]
+    if not matches:
+        author = resolve_member(tx, context, text)
+        matches = [response for response in responses if response.responder == author]
+    if not matches:
+        raise NotFoundError(f"'{text}' has answered nothing. `coopnode wanted answers` lists all answers.")
+    if len(matches) > 1:
+        raise InvalidInputError(f"'{text}' means several answers: name one by its id from `coopnode wanted answers`.")
+    return matches[0]
+
+
+def _find_rfq_room(tx: Transaction, context: NodeContext, key: str) -> service.LoadedRoom | None:
+    """Return this member's open room for one of its own RFQs."""
+    for summary in tx.goal_rooms.list_summaries():
+        if summary.role == RoomRole.BUYER and summary.state == "open":
+            loaded = service.require_room(tx, context, summary.room_id)
+            if loaded.room.rfq_key == key:
+                return loaded
+    return None
+
+
+def _build_initial_goal(rfq: PublishedRfq) -> ActionInput | None:
+    """Return proposal fields from an RFQ's purpose, or None if it has none."""
+    if not rfq.purpose:
+        return None
+    minor, currency = rfq.budget or (0, "")
+    terms: dict[str, str] = {"goal": rfq.purpose, "problem": rfq.text, "constraints": rfq.location}
+    return terms | ({"budget": format_minor(minor, currency)} if currency else {})
+
+
+@operation("wanted.ask")
+def send_private_rfq(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    members: Sequence[str],
+    title: str,
+    goal: ActionInput | None = None,
+    apart: bool = False,
+) -> tuple[Json, PostCommit]:
+    """Send a private request by opening a goal room with the chosen members.
+
+    With *apart*, each gets a separate room and does not learn who else was asked. *goal* has the fields of the
+    `propose` action.
+    """
+    chosen = list(dict.fromkeys(resolve_member(tx, context, member).hex() for member in members))
+    if not chosen:
+        raise InvalidInputError("Say whom you want to ask.")
+    rooms, post_commit = [], PostCommit()
+    for invitees in [[member] for member in chosen] if apart else [chosen]:
+        view, room_post_commit = operations.open_room(tx, context, title=title, invite=invitees, goal=goal)
+        post_commit.merge(room_post_commit)
+        rooms.append(view)
+    return {"rooms": rooms}, post_commit
+
+
+# Message handlers
+
+
+def _validate_message(letter: DirectMessage, _: DirectMessage | None) -> None:
+    """Reject a message that is not a response from one member to another."""
+    if len(letter.recipients) != 1 or letter.author[-1] or letter.recipients[0][-1]:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "a wish is answered by one member to another")
+    rfq_response.validate_response(
+        letter.body,
+        letter.thread_id,
+        requester_id=messages.get_party_member_id(letter.recipients[0]),
+        responder_id=letter.member_id,
+    )
+
+
+def _admit_message(mailbox: MessageBox, letter: DirectMessage) -> None:
+    """Reject responses to RFQs that are not open, and enforce rate limits."""
+    context, tx, author = mailbox.context, mailbox.tx, letter.member_id
+    if author == context.member_id:
+        return  # Our own message, returned after data loss.
+    now_ms = context.env.now_ms()
+    rfq = shopping_rfqs.find_rfq(tx, CatalogReader(tx, context), context.member_id, letter.body["wanted"], now_ms)
+    if rfq is None or rfq.is_expired(now_ms) or rfq.kind == shopping_rfqs.HELP_OFFER:
+        raise ProtocolError(RejectionReason.UNASKED, "nobody looks for this here any more")
+    if letter.number >= MAX_RESPONSE_REVISIONS:
+        raise ProtocolError(RejectionReason.QUOTA, f"an answer can be changed {MAX_RESPONSE_REVISIONS} times")
+    recent = [
+        response
+        for response in tx.rfq_responses.list_all()
+        if response.responder == author and response.at_ms > now_ms - DAY_MS
+    ]
+    if len(recent) >= MAX_RESPONSES_PER_DAY and all(response.thread_id != letter.thread_id for response in recent):
+        raise ProtocolError(RejectionReason.QUOTA, f"one member can answer {MAX_RESPONSES_PER_DAY} wishes a day")
+
+
+def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Store the latest response in a thread."""
+    thread_state = mailbox.load_thread(thread_id)
+    if thread_state.first_message is None:
+        return
+    latest = thread_state.by_author[thread_state.first_message.author][-1]
+    body, previous = latest.body, mailbox.tx.rfq_responses.get(thread_id)
+    at_ms = min(latest.sent_at_ms, mailbox.context.env.now_ms())
+    requester_id, goods = messages.get_party_member_id(latest.recipients[0]), "\n".join(body.get("goods", ()))
+    mailbox.tx.rfq_responses.save(
+        RfqResponseRow(
+            thread_id, requester_id, latest.member_id, body["wanted"], body["kind"], body["text"], goods, at_ms
+        )
+    )
+    if previous is None and requester_id == mailbox.context.member_id:
+        # The admin pages list all open responses, so there is no seen state to track.
+        channels = order_notifications.get_notification_channels(
+            mailbox.context.config, is_guest=False, has_email=False
+        ) - {DeliveryChannel.WEB}
+        mailbox.tx.notifications.add(
+            thread_id, NOTIFICATION_SCOPE, NOTIFICATION_KIND, mailbox.context.env.now_ms(), channels
+        )
+    if previous is not None and previous.at_ms < at_ms and not _has_open_room(mailbox.tx, previous):
+        mailbox.tx.rfq_responses.set_room(thread_id, None)  # The RFQ was reopened after its room closed.
+
+
+def _has_open_room(tx: Transaction, response: RfqResponseRow) -> bool:
+    """Return whether a response has led to a room that is still open."""
+    return any(room.room_id == response.room_id and room.state == "open" for room in tx.goal_rooms.list_summaries())
+
+
+def _run_maintenance(mailbox: MessageBox) -> None:
+    """Delete old responses and stop delivering those whose RFQ has closed."""
+    context, tx = mailbox.context, mailbox.tx
+    now_ms, catalog = context.env.now_ms(), CatalogReader(tx, context)
+    tx.rfq_responses.delete_before(now_ms - RESPONSE_RETENTION_MS)
+    for pending in tx.messages.list_unacknowledged():
+        stored = tx.messages.get(pending.message_id) if pending.attempts else None
+        letter = None if stored is None else messages.decode_direct_message(stored.data)
+        if letter is None or letter.kind != RFQ_RESPONSE_KIND or letter.member_id != context.member_id:
+            continue
+        rfq = shopping_rfqs.find_rfq(tx, catalog, pending.member_id, letter.body["wanted"], now_ms)
+        if rfq is None or rfq.is_expired(now_ms):
+            tx.messages.delete(pending.message_id)
+
+
+def _repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) -> None:
+    """Repost this member's RFQ response in the RFQ's room once the member is invited."""
+    own_id, tx = mailbox.context.member_id, mailbox.tx
+    responses = [
+        response
+        for response in tx.rfq_responses.list_all()
+        if response.responder == own_id and response.room_id is None
+    ]
+    loaded = service.load_room(tx, room_id)[0] if responses else None
+    if loaded is None or loaded.room.get_active_participant(messages.make_party_id(own_id)) is None:
+        return
+    requester_id, rfq_key = messages.get_party_member_id(loaded.room.buyer), loaded.room.rfq_key
+    response = next(
+        (response for response in responses if (response.requester, response.rfq_key) == (requester_id, rfq_key)), None
+    )
+    if response is None:
+        return
+    if not mailbox.can_auto_reply:
+        tx.goal_rooms.set_delivery_pending(room_id)
+        return
+    tx.rfq_responses.set_room(response.thread_id, room_id)  # Do this first: the write below re-enters this hook.
+    key, room = response.thread_id[:ITEM_KEY_BYTES], loaded.room
+    if key in room.items or any(
+        chat_message.text == response.text and chat_message.author == messages.make_party_id(own_id)
+        for chat_message in room.chat
+    ):
+        return  # Already posted before a restore.
+    if response.kind == RfqResponseKind.OFFER:
+        goods = [[own_id, sku] for sku in response.skus.splitlines()]
+        change: Json = {"do": ChangeKind.PUT, "what": OFFER, "key": key, "set": {"text": response.text}}
+        change |= {"add": {"goods": goods}} if goods else {}
+    else:
+        change = {"do": ChangeKind.CHAT, "text": response.text}
+    try:
+        service.append_entry(mailbox, loaded, change)
+    except NodeError as error:
+        log.info("an answer was not said again in room %s: %s", room_id.hex(), error)
+
+
+service.NEW_ENTRIES_HOOKS.append(_repost_response)
+MESSAGE_HANDLERS[RFQ_RESPONSE_KIND] = MessageHandler(
+    _validate_message, _handle_thread, _run_maintenance, lambda _: True, _admit_message
+)
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,342 @@
+"""Loading and writing of this node's goal room replicas.
+
+Rooms can be read and written offline. Only entries are stored; the state is derived from them, so it is the same on
+every node and after a restore.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from threading import Lock, local
+from typing import Any, NamedTuple
+
+from coopnode.catalog.member_names import MIN_ID_PREFIX_LENGTH
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.mailbox import MessageBox, require_can_send
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.goal_rooms import causal_order as room_causal_order
+from coopnode.protocol.goal_rooms import changes, entry
+from coopnode.protocol.goal_rooms import reducer as room_reducer
+from coopnode.protocol.goal_rooms.causal_order import CausalOrder
+from coopnode.protocol.goal_rooms.changes import RoomHistoryAccess
+from coopnode.protocol.goal_rooms.entry import RoomEntry
+from coopnode.protocol.goal_rooms.models import GoalRoom, RoomParticipant
+from coopnode.protocol.limits import KIB, MAX_ENTRY_PARENTS
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.storage import Transaction
+from coopnode.storage.tables.goal_rooms import StoredRoomEntry
+
+MEMBER_SEAT = 0
+"""The member's own seat. All other seats are guests of its node."""
+MAX_MEMBER_ENTRIES = 10_000
+MAX_MEMBER_CHANGES = 20_000
+MAX_MEMBER_BYTES = 64 * KIB * KIB
+"""Per-member quota in a room, for both local and received entries, so that no member can fill it."""
+MAX_CACHED_ENTRIES = 20_000
+"""Cache size in entries. The most recently built room is always kept."""
+
+
+class DecodedRoomEntry(NamedTuple):
+    """A decoded entry with its payload, if available."""
+
+    entry: RoomEntry
+    payload: bytes | None
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class LoadedRoom:
+    """A room's state, causal order and entries. Shared between threads; do not mutate."""
+
+    room: GoalRoom
+    causal_order: CausalOrder
+    entries: Mapping[bytes, DecodedRoomEntry]
+    """All entries by ID, including orphans."""
+
+    @property
+    def room_id(self) -> bytes:
+        """The 16-byte room ID."""
+        return self.room.room_id
+
+    def get_participant_name(self, party: bytes) -> str:
+        """Return a party's name in this room, or ""."""
+        participant = self.room.participants.get(party)
+        return "" if participant is None else participant.name
+
+    @property
+    def orphans(self) -> list[DecodedRoomEntry]:
+        """Entries with missing ancestors, which are not applied yet."""
+        return [decoded for entry_id, decoded in self.entries.items() if entry_id not in self.causal_order]
+
+    def is_over_quota(self, member_id: bytes) -> bool:
+        """Return whether a member has used up its quota in this room."""
+        own = [decoded for decoded in self.entries.values() if get_party_member_id(decoded.entry.author) == member_id]
+        size = sum(len(decoded.entry.signed.body) + len(decoded.payload or b"") for decoded in own)
+        change_count = sum(entry.count_changes(decoded.payload or b"") for decoded in own)
+        return len(own) >= MAX_MEMBER_ENTRIES or change_count >= MAX_MEMBER_CHANGES or size >= MAX_MEMBER_BYTES
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class _CachedRoom:
+    """A cached room. `ids` maps each source entry to whether its payload was present."""
+
+    ids: Mapping[bytes, bool]
+    entries: Mapping[bytes, DecodedRoomEntry]
+    loaded: LoadedRoom | None
+    causal_order: CausalOrder
+
+
+class _WorkCounter(local):
+    """Per-thread count of changes processed by the reducer."""
+
+    changes = 0
+
+
+REDUCER_WORK = _WorkCounter()
+_room_cache: OrderedDict[bytes, _CachedRoom] = OrderedDict()
+"""By room ID. The state depends only on the entries, so transactions can share it."""
+_lock = Lock()
+
+
+def load_room(tx: Transaction, room_id: bytes) -> tuple[LoadedRoom | None, CausalOrder]:
+    """Return a room (None while its first entry is missing) and the causal order of its entries."""
+    ids = tx.goal_rooms.get_entry_ids(room_id)
+    with _lock:
+        cached = _room_cache.get(room_id)
+    if cached is None or cached.ids != ids:
+        cached = _build_room(tx, room_id, ids, cached)
+        _cache_room(room_id, cached)
+    return cached.loaded, cached.causal_order
+
+
+def _cache_room(room_id: bytes, cached: _CachedRoom) -> None:
+    with _lock:
+        _room_cache[room_id] = cached
+        _room_cache.move_to_end(room_id)
+        while len(_room_cache) > 1 and sum(len(other.ids) for other in _room_cache.values()) > MAX_CACHED_ENTRIES:
+            _room_cache.popitem(last=False)
+
+
+def _build_room(tx: Transaction, room_id: bytes, ids: Mapping[bytes, bool], cached: _CachedRoom | None) -> _CachedRoom:
+    """Build a room from its entries, reusing cached decodings and, where possible, cached state."""
+    cached_entries = {} if cached is None else cached.entries
+    entries = {
+        entry_id: decoded
+        for entry_id, decoded in cached_entries.items()
+        if ids.get(entry_id) is (decoded.payload is not None)
+    }
+    new_entries: dict[bytes, DecodedRoomEntry] = {}
+    for row in (
+        tx.goal_rooms.list_entries(room_id)
+        if not entries
+        else map(tx.goal_rooms.get_entry, ids.keys() - entries.keys())
+    ):
+        new_entries[row.entry_id] = DecodedRoomEntry(entry.decode_entry(row.data), row.content)
+    is_append_only = cached is not None and len(entries) == len(cached_entries)
+    entries |= new_entries
+    causal_order, room = _extend_room(cached, new_entries) if cached is not None and is_append_only else (None, None)
+    REDUCER_WORK.changes += sum(
+        entry.count_changes(decoded.payload or b"")
+        for decoded in (entries if causal_order is None else new_entries).values()
+    )
+    if causal_order is None:
+        causal_order = room_causal_order.build_causal_order(decoded.entry for decoded in entries.values())
+        room = room_reducer.reduce_room(causal_order, _collect_payloads(entries))
+    return _CachedRoom(ids, entries, None if room is None else LoadedRoom(room, causal_order, entries), causal_order)
+
+
+def _extend_room(
+    cached: _CachedRoom, new_entries: Mapping[bytes, DecodedRoomEntry]
+) -> tuple[CausalOrder | None, GoalRoom | None]:
+    """Apply new entries incrementally, or return (None, None) if a full rebuild is needed."""
+    causal_order = (
+        None
+        if cached.loaded is None
+        else room_causal_order.extend_causal_order(
+            cached.causal_order, (decoded.entry for decoded in new_entries.values())
+        )
+    )
+    if cached.loaded is None or causal_order is None:
+        return None, None
+    room = room_reducer.reduce_incrementally(
+        cached.loaded.room,
+        causal_order,
+        _collect_payloads(new_entries),
+        causal_order.order[len(cached.causal_order.order) :],
+    )
+    return None if room is None else causal_order, room
+
+
+def _collect_payloads(entries: Mapping[bytes, DecodedRoomEntry]) -> dict[bytes, bytes]:
+    return {entry_id: decoded.payload for entry_id, decoded in entries.items() if decoded.payload is not None}
+
+
+def require_room(tx: Transaction, context: NodeContext, room_id: bytes, seat: int = MEMBER_SEAT) -> LoadedRoom:
+    """Return a room as visible to a current or former local participant. Raises NotFoundError."""
+    loaded, _ = load_room(tx, room_id)
+    participant = (
+        None if loaded is None else loaded.room.participants.get(messages.make_party_id(context.member_id, seat))
+    )
+    if loaded is None or participant is None:
+        raise NotFoundError("There is no such room here. `coopnode room list` shows yours.")
+    if participant.leave_entry_id is not None or (
+        seat != MEMBER_SEAT and participant.history_access is RoomHistoryAccess.NO_CHAT
+    ):
+        return _restrict_to_participant(loaded, participant)
+    return loaded
+
+
+def _restrict_to_participant(loaded: LoadedRoom, participant: RoomParticipant) -> LoadedRoom:
+    """Return a room limited to what one participant may read. Others on this node may see more."""
+    causal_order = loaded.causal_order
+    if participant.leave_entry_id is not None:
+        visible_ids = causal_order.get_causal_past([participant.leave_entry_id])
+        causal_order = room_causal_order.build_causal_order(
+            room_entry for room_entry in causal_order.order if room_entry.entry_id in visible_ids
+        )
+    # Same rule as for members: chat written without knowledge of the participant is withheld.
+    hidden = {
+        room_entry.entry_id
+        for room_entry in causal_order.order
+        if participant.history_access is RoomHistoryAccess.NO_CHAT
+        and room_entry.is_chat
+        and room_entry.author != participant.party
+        and not causal_order.has_seen(room_entry.entry_id, participant.join_entry_id)
+    }
+    payloads = {
+        entry_id: decoded.payload
+        for entry_id, decoded in loaded.entries.items()
+        if decoded.payload is not None and entry_id not in hidden
+    }
+    room = room_reducer.reduce_room(causal_order, payloads)
+    assert room is not None, "it was there with more words"
+    return LoadedRoom(room, loaded.causal_order, loaded.entries)
+
+
+def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = MEMBER_SEAT) -> LoadedRoom:
+    """Return the room matching an ID or title prefix. Raises NotFoundError or InvalidInputError."""
+    query, summaries = " ".join(text.split()).casefold(), tx.goal_rooms.list_summaries(seat)
+    matches = [
+        summary
+        for summary in summaries
+        if len(query) >= MIN_ID_PREFIX_LENGTH and summary.room_id.hex().startswith(query)
+    ] or [summary for summary in summaries if query and " ".join(summary.title.split()).casefold().startswith(query)]
+    if len(matches) > 1:
+        matches = [summary for summary in matches if " ".join(summary.title.split()).casefold() == query] or matches
+    if len(matches) > 1:
+        raise InvalidInputError(
+            f"Several rooms begin with '{text}': write more of it, or its id from `coopnode room list`."
+        )
+    if not matches:
+        raise NotFoundError(f"There is no room '{text}' here. `coopnode room list` shows yours.")
+    return require_room(tx, context, matches[0].room_id, seat)
+
+
+# Writing
+
+NewEntriesHook = Callable[[MessageBox, bytes, Sequence[bytes]], None]
+"""Callback invoked with the room ID and the IDs of newly stored entries."""
+NEW_ENTRIES_HOOKS: list[NewEntriesHook] = []
+"""Registered by `handlers` and `rfq_responses`, which import this module."""
+
+
+def run_new_entries_hooks(mailbox: MessageBox, room_id: bytes, new: Sequence[bytes]) -> None:
+    """Run the hooks for *new* entries, whether local or received."""
+    for hook in NEW_ENTRIES_HOOKS:
+        hook(mailbox, room_id, new)
+
+
+def create_room(
+    mailbox: MessageBox, title: str, name: str, *, seat: int = MEMBER_SEAT, rfq_key: str = ""
+) -> LoadedRoom:
+    """Create a room with a local participant as buyer. Raises InvalidInputError or NodeError."""
+    change = {"do": changes.ChangeKind.CREATE, "title": title, "name": name, **({"wanted": rfq_key} if rfq_key else {})}
+    return _write_entry(mailbox, None, seat, [change])
+
+
+def append_entry(
+    mailbox: MessageBox, loaded: LoadedRoom, *new_changes: Mapping[str, Any], seat: int = MEMBER_SEAT
+) -> LoadedRoom:
+    """Append one entry and return the updated room. The entry is sent on commit.
+
+    Raises InvalidInputError if any change is rejected; nothing is written then.
+    """
+    return _write_entry(mailbox, loaded, seat, new_changes)
+
+
+def _write_entry(
+    mailbox: MessageBox, loaded: LoadedRoom | None, seat: int, new_changes: Sequence[Mapping[str, Any]]
+) -> LoadedRoom:
+    tx, context = mailbox.tx, mailbox.context
+    membership = context.require_membership()
+    require_can_send(context)
+    author = messages.make_party_id(context.member_id, seat)
+    if loaded is not None and tx.goal_rooms.is_removed(loaded.room_id):
+        raise InvalidInputError("You are not in this room any more: the buyer has ended your part in it.")
+    if loaded is not None and loaded.is_over_quota(context.member_id):
+        raise InvalidInputError("Your node has written as much into this room as others take. Open a new one to go on.")
+    raw_changes = [{name: _unwrap_enum(value) for name, value in change.items()} for change in new_changes]
+    try:
+        payload = entry.encode_payload(raw_changes, context.env.random_bytes(messages.SALT_BYTES))
+        room_entry = entry.sign_entry(
+            payload,
+            room_id=None if loaded is None else loaded.room_id,
+            author=author,
+            epoch=context.publisher.get_epoch(tx),
+            parents=[] if loaded is None else sorted(loaded.causal_order.tips)[:MAX_ENTRY_PARENTS],
+            at_ms=context.env.now_ms(),
+            is_chat=changes.is_chat_only(raw_changes),
+            coop_id=membership.coop_id,
+            seed=context.keys.signing_seed,
+        )
+    except ProtocolError as error:
+        raise InvalidInputError(f"This cannot be written: {error.detail}.", problem=error.reason.value) from error
+    cached = _room_cache.get(room_entry.room_id)
+    tx.goal_rooms.add_entry(
+        room_entry.room_id,
+        StoredRoomEntry(room_entry.entry_id, room_entry.signed.to_bytes(), payload),
+        room_entry.at_ms,
+    )
+    updated, _ = load_room(tx, room_entry.room_id)
+    assert updated is not None, "what we write rests on what is here"
+    for record in updated.room.history:
+        if record.entry.entry_id == room_entry.entry_id and record.reason is not None:
+            if cached is not None:
+                _cache_room(room_entry.room_id, cached)  # Drop the rejected entry from the cache.
+            raise InvalidInputError(f"This cannot be done: {record.detail}.", problem=record.reason.value)
+    tx.goal_rooms.add_room(room_entry.room_id, room_entry.at_ms)
+    run_new_entries_hooks(mailbox, room_entry.room_id, [room_entry.entry_id])
+    return updated
+
+
+def _unwrap_enum(value: Any) -> Any:
+    """Replace an enum member with its value, since enums cannot be encoded."""
+    return value.value if isinstance(value, StrEnum) else value
+
+
+def ingest_entry(
+    mailbox: MessageBox, room_id: bytes, data: bytes, payload: bytes | None
+) -> tuple[RoomEntry, bool] | None:
+    """Store a received entry, and return it with whether it or its payload is new.
+
+    Return None if the author is not known yet. Raises ProtocolError if the entry is invalid.
+    """
+    room_entry = entry.decode_entry(data)
+    if room_entry.room_id != room_id:
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the entry is of another room")
+    if mailbox.tx.goal_rooms.has_entry_content(room_entry.entry_id):
+        return room_entry, False
+    identity = mailbox.context.require_membership().get_identity(get_party_member_id(room_entry.author))
+    if identity is None:
+        return None  # It is requested again once another entry depends on it.
+    entry.verify_entry(room_entry, mailbox.context.require_membership().coop_id, identity)
+    entry.check_payload(
+        room_entry, payload
+    )  # The reducer validates the contents; others depend on the entry either way.
+    return room_entry, mailbox.tx.goal_rooms.add_entry(
+        room_id, StoredRoomEntry(room_entry.entry_id, data, payload), mailbox.context.env.now_ms()
+    )

@@ -1,0 +1,357 @@
+"""Operations for writing, publishing and hiding testimonials.
+
+The buyer signs a testimonial and delivers it inside the room. Only the member it is about can publish it in their
+catalog or withdraw it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from coopnode.catalog import publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.goal_rooms import parsing, service, testimonials
+from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
+from coopnode.p2p.messaging.mailbox import MessageBox, require_can_send
+from coopnode.protocol.catalog.records import TESTIMONIAL
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.goal_rooms import testimonial
+from coopnode.protocol.goal_rooms.changes import HOURS, ITEM_SCHEMAS, READING, ChangeKind
+from coopnode.protocol.goal_rooms.models import GoalOutcome, RoomItem, RoomParticipant
+from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.sales.storefronts.sections import resolve_member as member_named
+from coopnode.storage import Transaction
+from coopnode.storage.tables.goal_rooms import ArchivedTestimonialRow
+
+_MAX_GOAL_BYTES = 500
+MAX_CONFIRMED_HOURS = 100_000
+"""Upper limit per testimonial: decades of one person's work."""
+_LIST_COMMAND = "coopnode reference list"
+
+
+# Buyer
+
+
+@operation("room.vouch")
+def write_testimonial(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    room: str,
+    who: str,
+    text: str = "",
+    hours: str = "",
+    seat: int = MEMBER_SEAT,
+) -> tuple[Json, PostCommit]:
+    """Sign a testimonial as the buyer and give it to the participant it is about.
+
+    Goal, result, metrics and hours come from the last closed goal. *hours* overrides the logged hours.
+    """
+    mailbox, loaded = MessageBox(tx, context), service.resolve_room(tx, context, room, seat)
+    require_can_send(context)
+    own_party = messages.make_party_id(context.member_id, seat)
+    if own_party != loaded.room.buyer:
+        raise InvalidInputError("Only the buyer can vouch for others.")
+    goal, participant = _ClosedGoal(loaded), _resolve_subject(loaded, who)
+    if get_party_member_id(participant.party) == context.member_id:
+        raise InvalidInputError(
+            f"Your node would sign this for you, and it is that of {participant.name}: nobody could rely on it."
+        )
+    fields = {
+        "buyer": own_party,
+        "epoch": context.publisher.get_epoch(tx),
+        "about": get_party_member_id(participant.party),
+        "goal": goal.summary,
+        "result": goal.outcome.result.value,
+        "text": text.replace("\r\n", "\n").strip(),
+        "measures": goal.get_metrics(),
+        "minutes": parsing.parse_hours(hours, MAX_CONFIRMED_HOURS, 0)
+        if hours.strip()
+        else goal.sum_minutes(participant.party),
+        "at_ms": context.env.now_ms(),
+    }
+    try:
+        signed = testimonial.sign_testimonial(
+            fields, coop_id=context.require_membership().coop_id, seed=context.keys.signing_seed
+        )
+    except ProtocolError as error:
+        raise InvalidInputError(f"This cannot be signed: {error.detail}.", problem=error.reason.value) from error
+    change = {"do": ChangeKind.TESTIMONIAL, "who": participant.party, "reference": signed.signed.to_bytes()}
+    service.append_entry(mailbox, loaded, change, seat=seat)
+    view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
+    return {"room": loaded.room_id.hex(), "who": participant.name, "reference": view}, mailbox.post_commit
+
+
+def list_testimonial_candidates(
+    context: NodeContext, catalog: CatalogReader, loaded: LoadedRoom, own_party: bytes
+) -> list[Json]:
+    """Return the participants the buyer can write a testimonial for, each with a preview.
+
+    `is_given` and `text` describe any existing testimonial for this goal. The list is empty for other viewers and until
+    a goal is closed.
+    """
+    room = loaded.room
+    if own_party != room.buyer or not (room.outcome or room.past_outcomes):
+        return []
+    goal, candidates = _ClosedGoal(loaded), []
+    for participant in room.participants.values():
+        if participant.party[-1] != MEMBER_SEAT or get_party_member_id(participant.party) == context.member_id:
+            continue
+        existing = [testimonial.decode_testimonial(data) for data in room.testimonials.get(participant.party, ())]
+        last = next(
+            (
+                signed
+                for signed in reversed(existing)
+                if signed.goal == goal.summary and signed.at_ms >= goal.outcome.at_ms
+            ),
+            None,
+        )
+        candidates.append(
+            {
+                "party": participant.party.hex(),
+                "name": participant.name,
+                "is_given": last is not None,
+                "goal": goal.summary,
+                "result": goal.outcome.result.value,
+                "text": "" if last is None else last.text,
+                "measures": testimonials.serialize_metrics(goal.get_metrics()),
+                "minutes": goal.sum_minutes(participant.party) if last is None else last.minutes,
+                "is_guest": own_party[-1] != MEMBER_SEAT,
+                "buyer": context.member_id.hex(),
+                "buyer_name": catalog.get_member_name(context.member_id),
+                "buyer_status": "member",
+                "age_s": 0,
+            }
+        )
+    return candidates
+
+
+def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
+    """Return the matching current or former participant. Raises NotFoundError or InvalidInputError."""
+    query = " ".join(text.split()).casefold()
+    others = [
+        participant for participant in loaded.room.participants.values() if participant.party != loaded.room.buyer
+    ]
+    matches = [
+        participant for participant in others if query in (participant.party.hex(), participant.name.casefold())
+    ] or [participant for participant in others if query and participant.name.casefold().startswith(query)]
+    if not matches:
+        raise NotFoundError(
+            f"Nobody called '{text}' has helped here: "
+            f"{', '.join(participant.name for participant in others) or 'nobody'}."
+        )
+    if len(matches) > 1:
+        raise InvalidInputError(f"Several people in this room are called '{text}': write more of the name.")
+    if matches[0].party[-1] != MEMBER_SEAT:
+        raise InvalidInputError(f"{matches[0].name} is a guest, and has no page on which to show it.")
+    return matches[0]
+
+
+class _ClosedGoal:
+    """The most recently closed goal, with the items created while it was open."""
+
+    def __init__(self, loaded: LoadedRoom) -> None:
+        room = loaded.room
+        outcomes = [*room.past_outcomes, *([] if room.outcome is None else [room.outcome])]
+        if not outcomes:
+            raise InvalidInputError("Close the goal first: `coopnode room close`. A reference says how it has ended.")
+        self._loaded = loaded
+        self._previous_outcome = outcomes[-2] if len(outcomes) > 1 else None
+        self.outcome: GoalOutcome = outcomes[-1]
+
+    @property
+    def summary(self) -> str:
+        """The goal on one line, truncated to the size limit."""
+        terms = self.outcome.terms
+        line = " ".join((self.outcome.title if terms is None else terms["goal"]).split())
+        data = line.encode()
+        return line if len(data) <= _MAX_GOAL_BYTES else f"{data[: _MAX_GOAL_BYTES - 3].decode(errors='ignore')}…"
+
+    def get_metrics(self) -> list[list[str | None]]:
+        """Return name, unit, baseline, target and latest reading for each metric."""
+        readings = sorted(
+            self._iter_items(READING),
+            key=lambda reading: (reading.get("on_ms") or reading.at_ms, reading.at_ms, reading.key.hex()),
+        )
+        last = {reading.get("measure"): reading.get("value") for reading in readings}
+        terms = self.outcome.terms or {}
+        return [
+            [metric["name"], metric.get("unit", ""), metric.get("from"), metric["to"], last.get(metric["name"])]
+            for metric in terms.get("measures", ())
+        ]
+
+    def sum_minutes(self, party: bytes) -> int:
+        """Return the minutes of help logged for a party."""
+        return sum(item.get("minutes") for item in self._iter_items(HOURS) if item.get("who") == party)
+
+    def _iter_items(self, kind: str) -> Iterator[RoomItem]:
+        """Yield this goal's items of one kind, excluding those of earlier and later goals."""
+        has_seen = self._loaded.causal_order.has_seen
+        for item in self._loaded.room.iter_items(kind):
+            created_by = item.fields[ITEM_SCHEMAS[kind].required_field].writes[0].entry_id
+            is_later = has_seen(created_by, self.outcome.entry_id)
+            if not is_later and (
+                self._previous_outcome is None or has_seen(created_by, self._previous_outcome.entry_id)
+            ):
+                yield item
+
+
+# Subject
+
+
+@dataclass(frozen=True, slots=True)
+class _ReceivedTestimonial:
+    """A testimonial that a buyer has given to this member."""
+
+    testimonial: SignedTestimonial
+    room: str
+    """Room ID in hex, or "" if the room has been deleted."""
+    title: str
+
+
+@operation("reference.list", reads=True)
+def list_testimonials(tx: Transaction, context: NodeContext, *, member: str = "") -> tuple[Json, PostCommit]:
+    """Return this member's testimonials, published or not, or the published ones of *member*."""
+    catalog = CatalogReader(tx, context)
+    if member.strip():
+        member_id = member_named(tx, context, member)
+        return {
+            "name": catalog.get_member_name(member_id),
+            **testimonials.serialize_member_testimonials(tx, context, catalog, member_id),
+        }, PostCommit()
+    return {
+        "name": catalog.get_member_name(context.member_id),
+        **serialize_received_testimonials(tx, context, catalog),
+    }, PostCommit()
+
+
+@operation("reference.publish")
+def publish_testimonial(
+    tx: Transaction, context: NodeContext, *, key: str = "", room: str = ""
+) -> tuple[Json, PostCommit]:
+    """Publish a testimonial by *key* prefix, or the latest one received in *room*.
+
+    It replaces any published testimonial by the same buyer for the same goal.
+    """
+    room_id = service.resolve_room(tx, context, room).room_id.hex() if room.strip() else ""
+    received = _load_received(tx, context)
+    matches = (
+        [candidate for candidate in received if candidate.room == room_id][:1]
+        if room_id
+        else _filter_by_key(received, key)
+    )
+    if not matches:
+        raise NotFoundError(f"No buyer has given you such a reference. `{_LIST_COMMAND}` shows those that you have.")
+    if len(matches) > 1:
+        raise InvalidInputError(f"Several references begin with '{key}': write more of the key.")
+    signed = matches[0].testimonial
+    try:
+        testimonials.check_testimonial(context, signed, context.member_id)
+    except ProtocolError as error:
+        raise InvalidInputError(
+            f"Nobody would believe this reference: {error.detail}.", problem=error.reason.value
+        ) from (error)
+    published = own_records.get_own_records(tx, context, TESTIMONIAL)
+    rows: list[tuple[str, bytes, Json | None]] = [(TESTIMONIAL, signed.key, {"said": signed.signed.to_bytes()})]
+    for other in received:
+        is_same = (other.room, other.testimonial.buyer, other.testimonial.goal) == (
+            matches[0].room,
+            signed.buyer,
+            signed.goal,
+        )
+        if is_same and other.testimonial.key != signed.key and other.testimonial.key in published:
+            rows.append((TESTIMONIAL, other.testimonial.key, None))
+    if signed.key not in published and len(published) - len(rows) + 1 >= testimonials.MAX_TESTIMONIALS:
+        raise InvalidInputError(f"Nobody reads more than {testimonials.MAX_TESTIMONIALS} references: hide one first.")
+    post_commit = own_records.publish_records(tx, context, rows)
+    view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
+    return {"reference": view, **publication_status.get_publication_status(tx, context)}, post_commit
+
+
+@operation("reference.hide")
+def hide_testimonial(tx: Transaction, context: NodeContext, *, key: str) -> tuple[Json, PostCommit]:
+    """Unpublish a testimonial. It remains in its room."""
+    query = key.strip().lower().encode()
+    matches = [
+        record_key
+        for record_key in own_records.get_own_records(tx, context, TESTIMONIAL)
+        if query and record_key.startswith(query)
+    ]
+    if len(matches) != 1:
+        raise NotFoundError(f"You show no one reference '{key}'. `{_LIST_COMMAND}` says which you show.")
+    post_commit = own_records.publish_records(tx, context, [(TESTIMONIAL, matches[0], None)])
+    return {"key": matches[0].decode(), **publication_status.get_publication_status(tx, context)}, post_commit
+
+
+def serialize_received_testimonials(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> Json:
+    """Return the valid testimonials about this member, newest first, with their publication state."""
+    published = own_records.get_own_records(tx, context, TESTIMONIAL)
+    rows = []
+    for item in _load_received(tx, context):
+        try:
+            testimonials.check_testimonial(context, item.testimonial, context.member_id)
+        except ProtocolError:
+            continue
+        origin = {"room": item.room or None, "room_title": item.title, "is_shown": item.testimonial.key in published}
+        rows.append(testimonials.serialize_testimonial(context, catalog, item.testimonial) | origin)
+    return {"references": rows, "help_minutes": sum(row["minutes"] for row in rows if row["is_shown"])}
+
+
+def _filter_by_key(received: list[_ReceivedTestimonial], key: str) -> list[_ReceivedTestimonial]:
+    query = key.strip().lower().encode()
+    return [item for item in received if query and item.testimonial.key.startswith(query)]
+
+
+def _load_received(tx: Transaction, context: NodeContext) -> list[_ReceivedTestimonial]:
+    """Return all locally stored testimonials about this member, newest first."""
+    own_party = messages.make_party_id(context.member_id)
+    by_key: dict[bytes, _ReceivedTestimonial] = {}
+    for summary in tx.goal_rooms.list_summaries():
+        # Building a room is slow, and few rooms contain a testimonial.
+        if not any(b"reference" in (row.content or b"") for row in tx.goal_rooms.list_entries(summary.room_id)):
+            continue
+        loaded, _ = service.load_room(tx, summary.room_id)
+        for data in () if loaded is None else loaded.room.testimonials.get(own_party, ()):
+            _add_received(by_key, context, data, summary.room_id.hex(), summary.title)
+    for archived in tx.goal_rooms.list_archived_testimonials():
+        if archived.key not in by_key:
+            _add_received(by_key, context, archived.data, "", archived.title)
+    for key, value in own_records.get_own_records(tx, context, TESTIMONIAL).items():
+        signed = testimonials.parse_testimonial_record(context, context.member_id, key, value)
+        if signed is not None and key not in by_key:
+            by_key[key] = _ReceivedTestimonial(signed, "", "")
+    return sorted(by_key.values(), key=lambda item: (-item.testimonial.at_ms, item.testimonial.key))
+
+
+def archive_testimonials(tx: Transaction, context: NodeContext, loaded: LoadedRoom) -> None:
+    """Save the testimonials about this member from a room that is about to be deleted."""
+    for data in loaded.room.testimonials.get(messages.make_party_id(context.member_id), ()):
+        try:
+            signed = testimonial.decode_testimonial(data)
+        except ProtocolError:
+            continue
+        if signed.subject_id == context.member_id:
+            tx.goal_rooms.archive_testimonial(ArchivedTestimonialRow(signed.key, data, loaded.room.title))
+
+
+def _add_received(
+    by_key: dict[bytes, _ReceivedTestimonial], context: NodeContext, data: bytes, room: str, title: str
+) -> None:
+    try:
+        signed = testimonial.decode_testimonial(data)
+    except ProtocolError:
+        return
+    if signed.subject_id == context.member_id:
+        by_key[signed.key] = _ReceivedTestimonial(signed, room, title)
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,124 @@
+"""Urgent alerts for the operator: storage failures and threats to the member's identity.
+
+A vote can assign a new key to a member that lost its keys, and an attacker can request one too. The member is alerted
+as soon as such a proposal exists, so that it can void the vote by rotating its key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coopnode.catalog.member_names import MemberNames
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.governance import labels
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import effects, statements
+from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.storage import Transaction, disk_reserve
+
+TERM_WARNING_MS = 30 * DAY_MS
+"""How long before the end of a term the warning appears."""
+
+
+def get_alerts(tx: Transaction, context: NodeContext) -> list[Json]:
+    """Return current alerts, each with its text and the related proposal, if any."""
+    membership = context.membership
+    storage_alerts = []
+    if context.database.write_error:
+        storage_alerts.append({"text": _format_storage_failure(context), "proposal": None})
+    elif disk_reserve.is_disk_full(context.data_dir):
+        storage_alerts.append({"text": _format_low_disk_warning(), "proposal": None})
+    if membership is None or not context.is_member:
+        return storage_alerts
+    alerts = [
+        *storage_alerts,
+        *(_build_takeover_alert(tx, context, proposal) for proposal in _iter_rekey_proposals(tx, context)),
+    ]
+    identity = membership.get_identity(context.member_id)
+    if identity is not None and identity.is_frozen:
+        text = _(
+            "Two changes of your key contradict each other, so nobody believes what you sign: somebody else has your "
+            "keys. `coopnode key show` says what to do."
+        )
+        alerts.append({"text": text, "proposal": None})
+    return alerts
+
+
+def _format_storage_failure(context: NodeContext) -> str:
+    if context.config.store:
+        return _(
+            "The PostgreSQL database of this node takes nothing: it is away, full or read-only. Until it does, nothing "
+            "new is taken down. `coopnode doctor` says what to do; then the node goes on by itself."
+        )
+    return _(
+        "The disk of this node takes nothing: it is full, or broken. Buyers can look and search, but nothing new is "
+        "taken down. `coopnode doctor` says what to do; then the node goes on by itself."
+    )
+
+
+def _format_low_disk_warning() -> str:
+    return _(
+        "The disk of this node is full but for a last bit of room. When that is used up, nothing new is taken down, "
+        "and buyers can only look and search. `coopnode doctor` says what to do."
+    )
+
+
+def get_term_end_warning(state: CoopState, now_ms: int) -> str | None:
+    """Return a warning if the elected tellers' term ends soon and no election is open."""
+    until_ms = state.elected_until_ms
+    if not until_ms or now_ms < until_ms - TERM_WARNING_MS or any(map(_is_teller_election, state.polls.values())):
+        return None
+    return _(
+        "The term of the elected tellers ends on {moment}. Unless the members elect tellers before, "
+        "those who are here longest take their places: `coopnode vote propose 'Our tellers' --elect tellers "
+        "--candidate NAME ...`.",
+        moment=labels.moment(until_ms),
+    )
+
+
+def _is_teller_election(poll: PollState) -> bool:
+    return bool(poll.effect["what"] == "elect" and poll.effect["office"] == effects.TELLERS_OFFICE)
+
+
+def _iter_rekey_proposals(tx: Transaction, context: NodeContext) -> Iterator[SignedStatement]:
+    """Yield still-valid proposals that would assign this member a key that this node does not hold."""
+    state, own_key_log = context.require_membership().roster, set(context.keys.identity_log)
+    items = tx.gossip_items.list_by_topic(statements.PROPOSAL.encode())
+    pending = (
+        statements.decode_statement(item.data) for item in items if b"rekey" in item.data
+    )  # cheap prefilter: runs for every web page
+    for proposal in (*pending, *(poll.proposal for poll in state.polls.values())):
+        effect = proposal.fields["effect"]
+        if (
+            effect["what"] != "rekey"
+            or effect.get("member") != context.member_id
+            or effect.get("statement") in own_key_log
+        ):
+            continue
+        try:
+            effects.check_effect(proposal, state)
+        except ProtocolError:
+            continue
+        yield proposal
+
+
+def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: SignedStatement) -> Json:
+    state = context.require_membership().roster
+    poll = state.polls.get(proposal.statement_id)
+    proposer_name = MemberNames(CatalogReader(tx, context), state).get_name(proposal.member_id)
+    until = "" if poll is None else _(", voted on until {moment}", moment=labels.moment(poll.closes_at_ms))
+    text = _(
+        "SOMEBODY ASKS FOR YOUR MEMBERSHIP. “{title}”, proposed by {name}{until}, would give it to "
+        "another key, and this node could not speak for you any more. If that is not your own doing, run "
+        "`coopnode key rotate` now: it makes the vote void.",
+        title=proposal.fields["title"],
+        name=proposer_name,
+        until=until,
+    )
+    return {"text": text, "proposal": proposal.statement_id.hex()}

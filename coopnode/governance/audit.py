@@ -1,0 +1,194 @@
+"""Read-only audit of the whole chain: signatures, blocks and all tallies with available ballots.
+
+Each block commits to the resulting state, so replaying from genesis to the node's current state verifies every
+decision. Tallies whose ballots are unavailable are accepted as signed by the tellers and reported.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from coopnode.common.schemas import Json
+from coopnode.core import membership as core_membership
+from coopnode.core.context import NodeContext
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import blocks, statements
+from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.blocks import FinalityCertificate
+from coopnode.storage import Transaction
+
+BATCH_SIZE = 500
+"""Finality certificates loaded per query."""
+
+
+@dataclass(frozen=True, slots=True)
+class AuditFault:
+    """A problem found by the audit."""
+
+    block: int
+    reason: str
+    """A rejection reason code, or `other_state` if the chain does not lead to the node's state."""
+    detail: str
+
+
+@dataclass(slots=True)
+class AuditReport:
+    """The result of an audit."""
+
+    block_count: int = 0
+    last_slot: int = 0
+    """Slot of the last verified block."""
+    recounted: int = 0
+    """Number of tallies recomputed from their ballots."""
+    unverified: list[tuple[int, bytes, bytes]] = field(default_factory=list)
+    """(slot, poll ID, ballots hash) of closing tallies whose ballots are unavailable."""
+    early_counts: int = 0
+    """Interim tallies that could not be recomputed because ballots have changed since."""
+    faults: list[AuditFault] = field(default_factory=list)
+
+    def to_json(self) -> Json:
+        """Return the report as JSON, including its summary."""
+        return {
+            "sound": not self.faults,
+            "text": self.text,
+            "pages": self.block_count,
+            "last": self.last_slot,
+            "recounted": self.recounted,
+            "taken": [
+                {"page": slot, "poll": poll_id.hex(), "ballots": root.hex()} for slot, poll_id, root in self.unverified
+            ],
+            "early": self.early_counts,
+            "faults": [{"page": fault.block, "reason": fault.reason, "detail": fault.detail} for fault in self.faults],
+        }
+
+    @property
+    def text(self) -> str:
+        """A one-sentence summary of what was and was not verified."""
+        parts = [
+            f"{_pluralize(self.block_count, 'page')} and the signatures on them checked",
+            f"{_pluralize(self.recounted, 'count')} made again",
+        ]
+        if self.unverified:
+            parts.append(f"{_pluralize(len(self.unverified), 'count')} taken as signed: their ballots are not here")
+        if self.early_counts:
+            parts.append(
+                f"{_pluralize(self.early_counts, 'count')} before closing taken as signed: ballots have been "
+                "changed since"
+            )
+        parts.append(_pluralize(len(self.faults), "fault") if self.faults else "everything is right")
+        return "; ".join(parts) + "."
+
+
+def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
+    """Verify the chain from genesis to the latest block. Raises NodeError if the node has no co-op."""
+    membership = context.require_membership()
+    report = AuditReport()
+    bundle = tx.blocks.get_genesis()
+    assert bundle is not None, "a node with a co-op has its charter"
+    try:
+        current = core_membership.membership_from_genesis(blocks.verify_genesis(bundle, membership.coop_id))
+    except ProtocolError as error:
+        report.faults.append(AuditFault(0, error.reason.value, error.detail))
+        return report
+    # Include keys that signed a block but were only recorded in a later one.
+    current = current.with_identities({**current.identities, **core_membership.load_identities(tx, current)})
+    while certificates := tx.blocks.list_after(current.roster.slot, BATCH_SIZE):
+        for data in certificates:
+            after = _verify_certificate(tx, membership, current, data, report)
+            if after is None:
+                return report
+            current = after
+    if current.roster.state_hash != membership.roster.state_hash:
+        detail = "the book leads to another state than the one that this node acts on: start it again"
+        report.faults.append(AuditFault(current.roster.slot, "other_state", detail))
+    return report
+
+
+def _verify_certificate(
+    tx: Transaction, membership: CoopMembership, before: CoopMembership, data: bytes, report: AuditReport
+) -> CoopMembership | None:
+    """Verify one finality certificate. Return None if the audit cannot continue past it."""
+    try:
+        certificate = blocks.decode_certificate(data)
+    except ProtocolError as error:
+        report.faults.append(AuditFault(before.roster.slot + 1, error.reason.value, error.detail))
+        return None
+    ballot_source = _BallotSource(tx, membership, before)
+    last_slot = certificate.blocks[-1].slot
+    try:
+        after = before.apply_certificate(certificate, ballot_source.get_ballots)
+    except ProtocolError as error:
+        report.faults.append(AuditFault(last_slot, error.reason.value, error.detail))
+        try:  # a wrong tally is a single fault; continue with it as signed
+            after = before.apply_certificate(certificate)
+        except ProtocolError:
+            return None
+    _record_tallies(report, certificate, ballot_source, before)
+    report.block_count += sum(block.slot <= after.roster.slot for block in certificate.blocks)
+    report.last_slot = after.roster.slot
+    return after
+
+
+def _record_tallies(
+    report: AuditReport, certificate: FinalityCertificate, ballot_source: _BallotSource, before: CoopMembership
+) -> None:
+    for block in certificate.blocks:
+        for action in block.actions:
+            if action["act"] != "count":
+                continue
+            poll = before.roster.polls.get(action["poll"])
+            if (action["poll"], action["moment"]) in ballot_source.available:
+                report.recounted += 1
+            elif poll is not None and poll.is_interim_count:
+                report.early_counts += 1
+            else:
+                report.unverified.append((block.slot, action["poll"], action["ballots"]))
+
+
+class _BallotSource:
+    """Looks up locally stored ballots for the tallies of one certificate."""
+
+    def __init__(self, tx: Transaction, membership: CoopMembership, before: CoopMembership) -> None:
+        self._tx = tx
+        self._membership = membership
+        self._before = before
+        self.available: set[tuple[bytes, int]] = set()
+        """(poll ID, moment) of tallies whose ballots were found."""
+
+    def get_ballots(self, action: dict[str, Any]) -> Sequence[statements.SignedStatement] | None:
+        """Return the ballots of a `count` action sorted by voter, or None if unavailable.
+
+        Raises ProtocolError if a ballot is not signed by its voter.
+        """
+        poll = self._before.roster.polls.get(action["poll"])
+        if poll is None:
+            return None
+        voted = set(voting.decode_voter_bitmap(action["voted"], poll))
+        stored = [
+            *self._tx.poll_archive.list_statements(poll.poll_id, statements.BALLOT),
+            *(item.data for item in self._tx.gossip_items.list_by_topic(poll.poll_id)),
+        ]
+        latest: dict[bytes, statements.SignedStatement] = {}
+        for data in stored:
+            try:
+                ballot = statements.decode_statement(data)
+            except ProtocolError:
+                continue  # treat a corrupt local copy as missing
+            # An interim tally includes only those who had voted by then.
+            if ballot.kind == statements.BALLOT and ballot.member_id in voted:
+                latest.setdefault(ballot.member_id, ballot)
+        ballots = [latest[voter] for voter in sorted(latest)]
+        if hashlib.sha256(b"".join(ballot.statement_id for ballot in ballots)).digest() != action["ballots"]:
+            return None
+        for ballot in ballots:
+            statements.verify_author(ballot, self._membership.coop_id, self._membership.get_identity)
+        self.available.add((action["poll"], action["moment"]))
+        return ballots
+
+
+def _pluralize(count: int, noun: str) -> str:
+    return f"{count:,} {noun}" + ("" if count == 1 else "s")

@@ -1,0 +1,64 @@
+"""Status of this member's ballot: received, counted or too late.
+
+A ballot counts only once a finalized block includes it.
+"""
+
+from __future__ import annotations
+
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.governance import minutes
+from coopnode.governance.views import GovernanceView
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.storage import Transaction
+
+
+def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> Json:
+    """Return whether this member voted, the block that counted the ballot, and a description."""
+    state = GovernanceView(tx, context).get_state(poll_id)
+    latest = _get_latest_ballot(tx, context.member_id, poll_id)
+    last_tally = minutes.find_last_tally(minutes.get_minutes_cache(context).get_blocks(tx, context), poll_id)
+    slot = None
+    poll = context.require_membership().roster.polls.get(poll_id)
+    if last_tally is not None:
+        poll = poll or last_tally[1].poll
+        slot = last_tally[0].slot if context.member_id in last_tally[1].voted else None
+    return {
+        "voted": latest is not None or slot is not None,
+        "ballot": None if latest is None else latest.statement_id.hex(),
+        "page": slot,
+        "text": _("You have no vote here: who votes is settled when something is put to the vote.")
+        if poll is not None and context.member_id not in poll.voters
+        else _describe_status(state, slot, has_voted=latest is not None),
+    }
+
+
+def _describe_status(state: str, slot: int | None, *, has_voted: bool) -> str:
+    if state in ("proposed", "notice"):
+        return _("Voting has not begun.")
+    if state == "open":
+        if not has_voted:
+            return _("Your ballot is missing.")
+        interim_note = "" if slot is None else _(" A look before closing has it on page {page}.", page=slot)
+        return _("Your ballot is here, not counted yet; you can change it until the poll closes.") + interim_note
+    if state == "counting":
+        return _("Your ballot is here and is being counted.") if has_voted else _("You have not voted.")
+    if slot is not None:
+        return _("Your ballot is counted on page {page}, official.", page=slot)
+    return _("Your ballot came too late: the official count is without it.") if has_voted else _("You have not voted.")
+
+
+def _get_latest_ballot(tx: Transaction, member_id: bytes, poll_id: bytes) -> SignedStatement | None:
+    """Return this member's latest locally stored ballot."""
+    stored = [
+        *tx.poll_archive.list_statements(poll_id, statements.BALLOT),
+        *(item.data for item in tx.gossip_items.list_by_topic(poll_id)),
+    ]
+    ballots = [
+        ballot
+        for ballot in map(statements.decode_statement, stored)
+        if ballot.kind == statements.BALLOT and ballot.member_id == member_id
+    ]
+    return max(ballots, key=lambda ballot: ballot.order, default=None)

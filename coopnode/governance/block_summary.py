@@ -1,0 +1,277 @@
+"""Human-readable summary of what a block changed.
+
+Many changes have no action of their own: decisions take effect and suspensions and terms expire as time passes. The
+summary therefore compares the states before and after the block.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from coopnode.common import i18n
+from coopnode.common.i18n import _
+from coopnode.governance import labels
+from coopnode.governance.labels import Phrase, make_phrase
+from coopnode.protocol.governance import parameters, statements
+from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.blocks import Block
+from coopnode.protocol.governance.polls import PollResult, PollState
+from coopnode.protocol.governance.state import (
+    ACTIVE,
+    ASSOCIATE,
+    DORMANT,
+    EXPELLED,
+    LEFT,
+    NEWCOMER,
+    CoopState,
+    MemberEntry,
+)
+from coopnode.protocol.governance.tally import CountResult
+
+
+@dataclass(frozen=True, slots=True)
+class BlockChange:
+    """One change made by a block."""
+
+    kind: str
+    """One of founded, opened, counted, enacted, ended, value, rule, joined, member, fault, returned, office, tellers or
+    vouched.
+    """
+    phrase: Phrase
+    poll: PollState | None = None
+    """The related poll as it was before the block, or as opened by it."""
+    voted: tuple[bytes, ...] = ()
+    """Members whose ballots are included in the tally."""
+    count: CountResult | None = None
+
+
+def summarize_block(block: Block, before: CoopState, after: CoopState) -> tuple[BlockChange, ...]:
+    """Return all changes made by a block, decisions first."""
+    return (
+        *_iter_tallies(block, before, after),
+        *_iter_ended_polls(before, after),
+        *_iter_policy_changes(before, after),
+        *_iter_membership_changes(before, after),
+        *_iter_returned_tellers(block),
+        *_iter_office_changes(before, after),
+        *_iter_attestations(before, after),
+        *_iter_opened_polls(before, after),
+    )
+
+
+# Decisions
+
+
+def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for poll_id, poll in after.polls.items():
+        if poll_id not in before.polls:
+            proposal = poll.proposal
+            proposed = make_phrase(
+                "Put to the vote: {title}, proposed by {member}", title=_quote_title(poll), member=proposal.member_id
+            )
+            if proposal.fields["effect"]["what"] != "resolve":
+                proposed += make_phrase(
+                    "; if carried, it {deed}", deed=labels.describe_effect(proposal.fields["effect"])
+                )
+            voters = make_phrase(
+                ". {number} may vote, from {opens} to {closes}.",
+                number=i18n.format_integer(len(poll.voters)),
+                opens=poll.opens_at_ms,
+                closes=poll.closes_at_ms,
+            )
+            yield BlockChange("opened", (*proposed, *voters), poll)
+
+
+def _iter_tallies(block: Block, before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for action in block.actions:
+        if action["act"] == "count":
+            poll = before.polls[action["poll"]]
+            count = voting.decode_count_result(action["result"])
+            turnout = labels.format_turnout(count.voters, len(poll.voters), poll.quorum)
+            text: Phrase = (
+                f"{_quote_title(poll)}: ",
+                *_describe_result(poll, count),
+                f". {turnout}. ",
+                *_describe_consequence(poll, after),
+            )
+            yield BlockChange("counted", text, poll, tuple(voting.decode_voter_bitmap(action["voted"], poll)), count)
+
+
+def _describe_result(poll: PollState, count: CountResult) -> Phrase:
+    """Describe a tally. Candidates are kept as member IDs, ignoring the proposer's labels."""
+    fields = poll.proposal.fields
+    if fields["effect"]["what"] != "elect":
+        return (labels.format_result(count, fields),)
+    candidates = fields["effect"]["candidates"]
+    placeholders = [f"\0{number}\0" for number in range(len(candidates))]
+    parts = labels.format_result(count, {**fields, "options": placeholders}).split("\0")
+    return tuple(candidates[int(part)] if index % 2 else part for index, part in enumerate(parts))
+
+
+def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:
+    """Describe what happened to a poll after a tally."""
+    outcome, current = after.outcomes.get(poll.poll_id), after.polls.get(poll.poll_id)
+    if outcome is not None:
+        return (_describe_poll_result(outcome.result),)
+    assert current is not None, "a poll that was counted goes on or has ended"
+    if current.enact_at_ms is not None:
+        return make_phrase("Carried; takes effect on {moment}.", moment=current.enact_at_ms)
+    if current.is_reopened and not poll.is_reopened:
+        return make_phrase(
+            "Too few have voted: the poll is open once more, until {moment}.", moment=current.closes_at_ms
+        )
+    if current.is_extended and not poll.is_extended:
+        return make_phrase("The result has turned late: the poll goes on until {moment}.", moment=current.closes_at_ms)
+    return make_phrase("A look before closing; the poll goes on until {moment}.", moment=current.closes_at_ms)
+
+
+def _describe_poll_result(result: PollResult) -> str:
+    return {
+        PollResult.PASSED: _("Carried."),
+        PollResult.REJECTED: _("Not carried."),
+        PollResult.NO_QUORUM: _("Not carried: too few have voted, twice."),
+        PollResult.VOID: _("Carried, but it cannot take effect any more."),
+    }[result]
+
+
+def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    """Yield decisions that took effect or became void. Rejections are reported with their tally."""
+    for poll_id, outcome in after.outcomes.items():
+        if poll_id in before.outcomes or outcome.result in (PollResult.REJECTED, PollResult.NO_QUORUM):
+            continue
+        poll = before.polls[poll_id]
+        if outcome.result is PollResult.PASSED:
+            yield BlockChange("enacted", make_phrase("In force: {title}.", title=_quote_title(poll)), poll)
+        elif poll.enact_at_ms is not None:
+            text = make_phrase(
+                "{title} was carried, but does not take effect: it was lifted, or is not possible any more.",
+                title=_quote_title(poll),
+            )
+            yield BlockChange("ended", text, poll)
+
+
+def _iter_policy_changes(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for name, current in after.standing.items():
+        previous = before.standing.get(name)
+        if previous is not None and previous.value == current.value:
+            continue
+        parameter = parameters.PARAMETERS.get(name)
+        old = previous.value if previous is not None else None if parameter is None else parameter.default
+        suffix = "" if old is None else _(", until now {value}", value=labels.format_policy_value(name, old))
+        text = (
+            f"{_capitalize(labels.get_parameter_label(name))}: "
+            f"{labels.format_policy_value(name, current.value)}{suffix}"
+        )
+        yield BlockChange("value", (labels.ensure_period(text),))
+    for decision, rule in after.charter.items():
+        if rule != before.charter[decision]:
+            text = labels.serialize_rule(rule)["text"]
+            yield BlockChange(
+                "rule", make_phrase("Decisions of the class '{decision}': {rule}.", decision=decision, rule=text)
+            )
+
+
+# Members
+
+
+def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for member_id, entry in after.members.items():
+        previous = before.members.get(member_id)
+        if previous is entry:
+            continue
+        if previous is None:
+            sponsor = () if entry.sponsor is None else make_phrase(", brought in by {member}", member=entry.sponsor)
+            suffix = make_phrase(" as an associate, without a vote.") if entry.status == ASSOCIATE else (".",)
+            yield BlockChange("joined", (*make_phrase("{member} joins", member=member_id), *sponsor, *suffix))
+        else:
+            for phrase in _describe_member_change(previous, entry):
+                yield BlockChange("member", phrase)
+            if entry.fault_slot != previous.fault_slot:
+                text = make_phrase(
+                    "{member} has signed two words that contradict each other, and is no teller until elected again.",
+                    member=member_id,
+                )
+                yield BlockChange("fault", text)
+
+
+def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterator[Phrase]:
+    member_id = entry.member_id
+    if entry.status != previous.status:
+        was_gone = previous.status in (LEFT, EXPELLED)
+        yield {
+            ACTIVE: make_phrase("{member} is awake and has its vote again.", member=member_id)
+            if previous.status == DORMANT
+            else make_phrase("{member} has a vote from now on.", member=member_id),
+            NEWCOMER: make_phrase("{member} is taken in again.", member=member_id)
+            if was_gone
+            else make_phrase("{member} will have a vote.", member=member_id),
+            ASSOCIATE: make_phrase("{member} trades without a vote.", member=member_id),
+            DORMANT: make_phrase(
+                "{member} has not voted or answered for long, and counts as dormant.", member=member_id
+            ),
+            LEFT: make_phrase("{member} leaves the co-op.", member=member_id),
+            EXPELLED: make_phrase("{member} is expelled.", member=member_id),
+        }[entry.status]
+    if entry.suspended_until_ms > previous.suspended_until_ms:
+        yield make_phrase("{member} is suspended until {moment}.", member=member_id, moment=entry.suspended_until_ms)
+    elif previous.suspended_until_ms and not entry.suspended_until_ms and entry.is_current:
+        yield make_phrase("{member} is not suspended any more.", member=member_id)
+    if entry.key != previous.key:
+        yield make_phrase("{member} signs with a new key.", member=member_id)
+
+
+def _iter_returned_tellers(block: Block) -> Iterator[BlockChange]:
+    for action in block.actions:
+        if action["act"] == statements.RETURN:
+            statement = statements.decode_statement(action["statement"])
+            text = make_phrase(
+                "{member} has restored its node, and signs the minute book again.", member=statement.member_id
+            )
+            yield BlockChange("returned", text)
+
+
+def _iter_attestations(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for (subject_id, criterion), attestations in after.attested.items():
+        for attestation in attestations:
+            if attestation not in before.attested.get((subject_id, criterion), ()):
+                text = make_phrase(
+                    "{member} vouches that {other} meets '{criterion}', until {moment}.",
+                    member=attestation.attester_id,
+                    other=subject_id,
+                    criterion=criterion,
+                    moment=attestation.until_ms,
+                )
+                yield BlockChange("vouched", text)
+
+
+# Offices
+
+
+def _iter_office_changes(before: CoopState, after: CoopState) -> Iterator[BlockChange]:
+    for name in sorted({*before.offices, *after.offices}):
+        previous, current = dict(before.offices.get(name, ())), dict(after.offices.get(name, ()))
+        for member_id in sorted(current.keys() - previous.keys()):
+            until_ms = current[member_id]
+            text = make_phrase(
+                "{member} takes office: {name}, until {moment}.", member=member_id, name=name, moment=until_ms
+            )
+            yield BlockChange("office", text)
+        for member_id in sorted(previous.keys() - current.keys()):
+            yield BlockChange("office", make_phrase("{member} leaves office: {name}.", member=member_id, name=name))
+    if before.elected and not after.elected:
+        yield BlockChange(
+            "tellers", make_phrase("No teller is an elected one any more: those who are here longest sign.")
+        )
+    if before.teller_epoch != after.teller_epoch:
+        yield BlockChange(
+            "tellers", make_phrase("The tellers are now {members}.", members=labels.join_members(after.tellers))
+        )
+
+
+def _quote_title(poll: PollState) -> str:
+    return f"'{poll.proposal.fields['title']}'"
+
+
+def _capitalize(text: str) -> str:
+    return text[:1].upper() + text[1:]

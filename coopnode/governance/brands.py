@@ -1,0 +1,245 @@
+"""Co-op brands and their licenses, maintained by elected stewards.
+
+Sellers name a brand in their listings as usual. The license is checked at display time, so a revocation takes effect on
+all nodes without changing any listing.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.catalog import member_names, publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.common.text import slugify
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation, parse_date_ms
+from coopnode.governance import office_records, offices
+from coopnode.governance.guide_markup import get_image_name
+from coopnode.protocol.catalog import office_records as catalog_office_records
+from coopnode.protocol.catalog.office_records import BRAND, LABEL, STEWARD
+from coopnode.storage import Transaction
+
+MAX_BRAND_KEY_BYTES = 40
+"""Leaves room for a member ID and a timestamp in a record key."""
+DAY_MS = 86_400_000
+_URL_SCHEMES = ("https://", "http://")
+
+
+@dataclass(frozen=True, slots=True)
+class CoopBrand:
+    """The current state of a co-op brand."""
+
+    key: str
+    fields: Mapping[str, Any]
+    licenses: Mapping[str, Mapping[str, Any]]
+    """Licenses by hex member ID, excluding revoked ones."""
+
+    @property
+    def name(self) -> str:
+        """The brand name, as used in listings."""
+        return str(self.fields["name"])
+
+    @property
+    def logo_url(self) -> str:
+        """The URL of the logo, or "" if there is none."""
+        url = str(self.fields.get("mark", ""))
+        return url if url.startswith(_URL_SCHEMES) else ""
+
+
+def load_brands(tx: Transaction, context: NodeContext) -> dict[str, CoopBrand]:
+    """Return the co-op's brands by key."""
+    brand_fields: dict[str, Mapping[str, Any]] = {}
+    licenses: defaultdict[str, dict[str, Mapping[str, Any]]] = defaultdict(dict)
+    for subject, versions in office_records.load_office_records(tx, context, STEWARD, (BRAND, LABEL)).items():
+        key, _, member = subject.partition("/")
+        if versions[0].fields.get("gone"):
+            continue
+        if versions[0].collection == LABEL:
+            licenses[key][member] = versions[0].fields
+        elif not member:
+            brand_fields[key] = versions[0].fields
+    return {key: CoopBrand(key, fields, licenses.get(key, {})) for key, fields in brand_fields.items()}
+
+
+def get_listing_brand(tx: Transaction, context: NodeContext, catalog: CatalogReader, listing: Json) -> Json | None:
+    """Return the co-op brand named by a listing, with `is_licensed`, or None."""
+    brand_name = str(listing.get("brand", "")).strip().casefold()
+    all_brands: dict[str, CoopBrand] = catalog.get_or_compute("brands", lambda: load_brands(tx, context))
+    coop_brand = next(
+        (coop_brand for coop_brand in all_brands.values() if coop_brand.name.casefold() == brand_name), None
+    )
+    if coop_brand is None:
+        return None
+    grant = coop_brand.licenses.get(listing["member"])
+    is_licensed = catalog_office_records.can_use_brand(grant, listing["sku"], listing, context.env.now_ms())
+    return {**_serialize_identity(coop_brand), "is_licensed": is_licensed}
+
+
+def serialize_brands(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[Json]:
+    """Return all brands and their licenses as JSON."""
+    now_ms = context.env.now_ms()
+    return [
+        {
+            **_serialize_identity(coop_brand),
+            "text": coop_brand.fields.get("text", ""),
+            "guide": coop_brand.fields.get("guide", ""),
+            "licences": [
+                {
+                    "member": member,
+                    "member_name": catalog.get_member_name(bytes.fromhex(member)),
+                    "category": fields.get("category", []),
+                    "tag": fields.get("tag", ""),
+                    "skus": fields.get("skus", []),
+                    "until_ms": fields.get("until_ms"),
+                    "is_over": now_ms > fields.get("until_ms", now_ms),
+                }
+                for member, fields in coop_brand.licenses.items()
+                if _is_member(context, member)
+            ],
+        }
+        for coop_brand in load_brands(tx, context).values()
+    ]
+
+
+# RPC operations
+
+
+@operation("brand.list", reads=True)
+def list_brands(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """List the co-op's brands and their licenses."""
+    return {"brands": serialize_brands(tx, context, CatalogReader(tx, context))}, PostCommit()
+
+
+@operation("brand.set")
+def set_brand(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    name: str,
+    text: str | None = None,
+    guide: str | None = None,
+    mark: str | None = None,
+) -> tuple[Json, PostCommit]:
+    """Create or update a brand. None keeps a field and an empty string clears it.
+
+    `guide` names the guide with the brand's requirements; `mark` is the logo URL.
+    """
+    _require_steward(tx, context)
+    key = slugify(name)
+    if not key or len(key.encode()) > MAX_BRAND_KEY_BYTES:
+        raise InvalidInputError("Give the brand a short name with letters or digits.")
+    if mark and not mark.startswith(_URL_SCHEMES):
+        raise InvalidInputError("The address of the mark begins with https://.")
+    existing = load_brands(tx, context).get(key)
+    fields = {} if existing is None else dict(existing.fields)
+    updates = {"name": " ".join(name.split()), "text": text, "guide": guide, "mark": mark}
+    fields |= {field: value.strip() for field, value in updates.items() if value is not None}
+    fields = {field: value for field, value in fields.items() if value != ""}
+    return {"key": key, **publication_status.get_publication_status(tx, context)}, _publish_record(
+        tx, context, BRAND, key, fields
+    )
+
+
+@operation("brand.remove")
+def remove_brand(tx: Transaction, context: NodeContext, *, brand: str) -> tuple[Json, PostCommit]:
+    """Remove a brand. Its logo disappears from all listings."""
+    _require_steward(tx, context)
+    coop_brand = _get_brand(tx, context, brand)
+    return publication_status.get_publication_status(tx, context), _publish_record(
+        tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "gone": True}
+    )
+
+
+@operation("brand.allow")
+def grant_brand_license(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    brand: str,
+    member: str,
+    category: str = "",
+    tag: str = "",
+    skus: Sequence[str] = (),
+    until: str = "",
+) -> tuple[Json, PostCommit]:
+    """License a brand to a member for all or some products, replacing any earlier license."""
+    _require_steward(tx, context)
+    coop_brand, member_id = _get_brand(tx, context, brand), _resolve_member(tx, context, member)
+    fields: dict[str, Any] = {
+        "category": [part.strip() for part in category.split(">") if part.strip()],
+        "tag": tag.strip(),
+        "skus": [sku.strip() for sku in skus if sku.strip()],
+        "until_ms": parse_date_ms(until) + DAY_MS - 1 if until else "",
+    }
+    fields = {field: value for field, value in fields.items() if value not in ("", [])}
+    if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
+        raise InvalidInputError("This licence would be over already: choose a later day.")
+    return publication_status.get_publication_status(tx, context), _publish_record(
+        tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", fields
+    )
+
+
+@operation("brand.forbid")
+def revoke_brand_license(tx: Transaction, context: NodeContext, *, brand: str, member: str) -> tuple[Json, PostCommit]:
+    """Revoke a member's brand license."""
+    _require_steward(tx, context)
+    coop_brand, member_id = _get_brand(tx, context, brand), _resolve_member(tx, context, member)
+    if member_id.hex() not in coop_brand.licenses:
+        raise NotFoundError("This member has no licence for this brand.")
+    return publication_status.get_publication_status(tx, context), _publish_record(
+        tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", {"gone": True}
+    )
+
+
+# Helpers
+
+
+def _require_steward(tx: Transaction, context: NodeContext) -> None:
+    terms = offices.get_terms(tx, context.require_membership(), STEWARD)
+    if not offices.is_office_holder(terms, context.member_id, context.env.now_ms()):
+        raise NodeError(
+            "Only a steward decides on the co-op's brands. Members elect one: `coopnode vote propose --elect steward`."
+        )
+
+
+def _get_brand(tx: Transaction, context: NodeContext, text: str) -> CoopBrand:
+    coop_brand = load_brands(tx, context).get(slugify(text))
+    if coop_brand is None:
+        raise NotFoundError("The co-op has no such brand. `coopnode brand list` lists all.")
+    return coop_brand
+
+
+def _resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
+    catalog, state = CatalogReader(tx, context), context.require_membership().roster
+    return member_names.resolve_member(
+        text, [(member_id, catalog.get_member_name(member_id)) for member_id in state.current], "coopnode coop roster"
+    )
+
+
+def _publish_record(
+    tx: Transaction, context: NodeContext, collection: str, subject: str, fields: dict[str, Any]
+) -> PostCommit:
+    versions = office_records.load_office_records(tx, context, STEWARD, (BRAND, LABEL)).get(subject, ())
+    return office_records.publish_office_records(
+        tx, context, [(collection, subject, fields)], versions[0].at_ms if versions else 0
+    )
+
+
+def _is_member(context: NodeContext, member: str) -> bool:
+    """Return whether a hex member ID belongs to a current member."""
+    return any(member_id.hex() == member for member_id in context.require_membership().roster.current)
+
+
+def _serialize_identity(coop_brand: CoopBrand) -> Json:
+    """Return a brand's key, name and logo. `mark_version` changes with the URL, so logos can be cached forever."""
+    version = get_image_name(coop_brand.logo_url) if coop_brand.logo_url else ""
+    return {"key": coop_brand.key, "name": coop_brand.name, "mark": coop_brand.logo_url, "mark_version": version}
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,238 @@
+"""Countersign the records of former officeholders.
+
+When a term ends, a few randomly ranked witness nodes automatically list the holder's records, and some also archive
+them. From then on only those records count, so neither the author nor a successor can backdate, change or remove them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.ingest.pipeline import get_head_slot
+from coopnode.core.post_commit import PostCommit
+from coopnode.governance import offices
+from coopnode.protocol.catalog import countersignatures, records
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_COPIES, RawRecord, WitnessList
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.office_records import BRAND, EDITOR, GUIDE, HANDBOOK, LABEL, STEWARD, OfficeTerm
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_VALUE_BYTES
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION, TREASURER_OFFICE
+from coopnode.storage import Transaction
+
+COLLECTIONS = {EDITOR: (GUIDE, HANDBOOK), STEWARD: (BRAND, LABEL), TREASURER_OFFICE: (JOURNAL_COLLECTION,)}
+"""The collections written by the holders of each office."""
+GRACE_MS = 10 * 60 * 1000
+"""Delay after a term ends, for records still in transit. For the same time again, witnesses list what they hold."""
+WITNESS_ROTATION_MS = 3600 * 1000
+"""If too few have countersigned, other groups of witnesses take turns of this length."""
+CATALOG_WAIT_MS = 24 * 3600 * 1000
+"""How long to wait for a former holder's latest catalog."""
+MAX_ARCHIVE_BATCH = 500
+"""The most records archived per pass."""
+_ARCHIVE_OVERHEAD_BYTES = 256
+TermsByMember = Mapping[bytes, Sequence[OfficeTerm]]
+RecordChange = tuple[str, bytes, dict[str, Any] | None]
+WitnessLists = Mapping[bytes, frozenset[bytes]]
+"""Witness -> digests of the records it listed."""
+
+
+class OfficeRecords:
+    """A snapshot of the valid records of an office's holders, including archived copies."""
+
+    def __init__(self, tx: Transaction, context: NodeContext, office: str, terms: TermsByMember) -> None:
+        self._tx = tx
+        self._context = context
+        self._roster = context.require_membership().roster
+        self._office = office
+        self._terms = terms
+        self._now_ms = context.env.now_ms()
+        witness_ids = {*tx.catalogs.get_collection_roots(COUNTERSIGNED), context.member_id}
+        self._witnesses = frozenset(member_id for member_id in witness_ids if self._roster.is_member(member_id))
+        self._lists: dict[bytes, WitnessLists] = {}
+
+    def get_valid_records(self, author: bytes) -> dict[bytes, RawRecord]:
+        """Return a holder's valid records by digest."""
+        published, is_member = self._get_author_records(author), self._roster.is_member(author)
+        if offices.is_office_holder(self._terms, author, self._now_ms) and is_member:
+            return published
+        lists = self._get_witness_lists(author)
+        digests, departed_digests = (
+            countersignatures.get_confirmed_digests(lists, author, is_deleted=is_gone) for is_gone in (False, True)
+        )
+        if digests is None or departed_digests is None:
+            return published if is_member else published | dict(self._iter_archived_records(author))
+        return {digest: row for digest, row in published.items() if digest in digests} | dict(
+            self._iter_archived_records(author, departed_digests - published.keys())
+        )
+
+    def build_countersignatures(self, author: bytes) -> Iterator[RecordChange]:
+        """Yield the countersignatures and archive copies that this node owes for a former holder."""
+        own_id, lists = self._context.member_id, self._get_witness_lists(author)
+        overdue_ms = self._now_ms - max(last_ms for _, last_ms in self._terms[author]) - GRACE_MS
+        if overdue_ms < 0 and self._roster.is_member(author):
+            return
+        is_archiver = (
+            own_id in countersignatures.order_witnesses(author, {*lists, own_id})[: countersignatures.COPY_HOLDERS]
+        )
+        if self._get_witness_list(own_id, author) is None:
+            if not self._is_on_duty(author, len(lists)) or not self._has_complete_catalog(author, overdue_ms):
+                return
+            # Other witnesses may lie, so rely on their lists only once the author could have changed its records.
+            is_early = overdue_ms <= GRACE_MS or countersignatures.get_confirmed_digests(lists, author) is None
+            rows = self._get_author_records(author) if is_early else self.get_valid_records(author)
+            if not rows and not self._roster.is_member(author):
+                return  # the author's catalog was never replicated here
+            for key, value in countersignatures.build_witness_list(self._office, author, sorted(rows), self._now_ms):
+                yield COUNTERSIGNED, key, value
+        elif is_archiver:
+            rows = self.get_valid_records(author)
+        if is_archiver:
+            archived_keys = own_records.get_own_records(self._tx, self._context, RECORD_COPIES).keys()
+            rows_by_key = {countersignatures.make_copy_key(author, digest): row for digest, row in rows.items()}
+            for key in sorted(rows_by_key.keys() - archived_keys)[:MAX_ARCHIVE_BATCH]:
+                if len(rows_by_key[key][2]) <= MAX_VALUE_BYTES - _ARCHIVE_OVERHEAD_BYTES:
+                    yield RECORD_COPIES, key, countersignatures.make_record_copy(rows_by_key[key])
+
+    def _get_author_records(self, author: bytes) -> dict[bytes, RawRecord]:
+        """Return the records in the author's catalog, including pending ones if we are the author."""
+        by_digest: dict[bytes, RawRecord] = {}
+        for collection in COLLECTIONS[self._office]:
+            if author == self._context.member_id:
+                rows: Iterable[tuple[bytes, bytes]] = own_records.get_own_records(
+                    self._tx, self._context, collection
+                ).items()
+            else:
+                rows = self._tx.catalogs.iter_records(
+                    StreamId(author, records.get_stream_number(collection)), collection
+                )
+            by_digest |= {
+                countersignatures.compute_record_digest(collection, key, value): (collection, key, value)
+                for key, value in rows
+            }
+        return by_digest
+
+    def _iter_archived_records(
+        self, author: bytes, missing: Iterable[bytes] | None = None
+    ) -> Iterator[tuple[bytes, RawRecord]]:
+        """Yield (digest, record) for archived copies of an author's records: the `missing` ones, or all."""
+        prefix, wanted_keys = (
+            f"{author.hex()}/".encode(),
+            {countersignatures.make_copy_key(author, digest) for digest in missing or ()},
+        )
+        for archiver in (
+            countersignatures.order_witnesses(author, self._get_witness_lists(author))
+            if wanted_keys or missing is None
+            else ()
+        ):
+            if missing is None:
+                copies = [
+                    (key, value) for key, value in self._get_records(archiver, RECORD_COPIES) if key.startswith(prefix)
+                ]
+            else:
+                rows = ((key, self._get_record(archiver, RECORD_COPIES, key)) for key in sorted(wanted_keys))
+                copies = [(key, value) for key, value in rows if value is not None]
+            for key, value in copies:
+                try:
+                    row = countersignatures.decode_record_copy(author, key, value)
+                except ProtocolError:
+                    continue  # invalid records are treated as absent
+                wanted_keys.discard(key)
+                yield countersignatures.compute_record_digest(*row), row
+
+    def _get_witness_lists(self, author: bytes) -> WitnessLists:
+        """Return the lists of the highest-ranked witnesses for an author. All others are ignored."""
+        if author not in self._lists:
+            lists: dict[bytes, frozenset[bytes]] = {}
+            for witness in countersignatures.order_witnesses(author, self._witnesses):
+                digests = self._get_witness_list(witness, author)
+                if digests is not None:
+                    lists[witness] = digests
+                if len(lists) == countersignatures.MAX_WITNESSES:
+                    break
+            self._lists[author] = lists
+        return self._lists[author]
+
+    def _get_witness_list(self, member_id: bytes, author: bytes) -> frozenset[bytes] | None:
+        term_start_ms = max((first_ms for first_ms, _ in self._terms[author]), default=0)
+        parts = {member_id: self._iter_list_parts(member_id, author)}
+        return countersignatures.merge_witness_lists(parts, self._office, author, term_start_ms).get(member_id)
+
+    def _iter_list_parts(self, member_id: bytes, author: bytes) -> Iterator[WitnessList]:
+        """Yield the parts of one list by key, without scanning: a member can publish any number of lists."""
+        for number in range(countersignatures.MAX_LIST_PARTS):
+            key = countersignatures.make_witness_list_key(self._office, author, number)
+            value = self._get_record(member_id, COUNTERSIGNED, key)
+            if value is None:
+                return
+            try:
+                yield countersignatures.decode_witness_list(key, value)
+            except ProtocolError:
+                continue
+
+    def _get_records(self, member_id: bytes, collection: str) -> Iterable[tuple[bytes, bytes]]:
+        if member_id == self._context.member_id:
+            return own_records.get_own_records(self._tx, self._context, collection).items()
+        return self._tx.catalogs.iter_records(StreamId(member_id, records.get_stream_number(collection)), collection)
+
+    def _get_record(self, member_id: bytes, collection: str, key: bytes) -> bytes | None:
+        if member_id == self._context.member_id:
+            return own_records.get_own_record(self._tx, self._context, collection, key)
+        return self._tx.catalogs.get(StreamId(member_id, records.get_stream_number(collection)), collection, key)
+
+    def _is_on_duty(self, author: bytes, list_count: int) -> bool:
+        """Return whether this node is in the first witness group, or in the rotating one if too few have signed."""
+        ranking = countersignatures.order_witnesses(author, self._roster.current)
+        group, groups = (
+            ranking.index(self._context.member_id) // countersignatures.MAX_WITNESSES,
+            -(-len(ranking) // countersignatures.MAX_WITNESSES),
+        )
+        return group == 0 or (
+            list_count <= countersignatures.MIN_WITNESSES and self._now_ms // WITNESS_ROTATION_MS % groups == group
+        )
+
+    def _has_complete_catalog(self, author: bytes, overdue_ms: int) -> bool:
+        """Return whether the author's latest catalog is fully replicated. Unlisted records would be lost.
+
+        After `CATALOG_WAIT_MS` an older version is accepted, because the author may be withholding the latest.
+        """
+        for item in self._tx.gossip_items.list_by_kind(ItemKind.HEAD, author):
+            head = catalog_head.decode_head(item.data)
+            stream_state = self._tx.catalogs.get_stream(head.stream)
+            if self._tx.gossip_items.get_by_slot(ItemKind.HEAD, get_head_slot(head)) != item.data:
+                continue  # superseded by a later head
+            if (
+                stream_state is None
+                or stream_state.head is None
+                or not stream_state.remote_summaries.keys().isdisjoint(COLLECTIONS[self._office])
+            ):
+                return False
+            if stream_state.head != item.data and overdue_ms < CATALOG_WAIT_MS and self._roster.is_member(author):
+                return False
+        return True
+
+
+def countersign_ended_terms(tx: Transaction, context: NodeContext) -> PostCommit:
+    """Countersign and archive the records of each former holder for whom this member is a witness."""
+    post_commit, now_ms = PostCommit(), context.env.now_ms()
+    if context.membership is None or not context.is_member:
+        return post_commit
+    for office in COLLECTIONS:
+        terms = offices.get_terms(tx, context.membership, office)
+        office_records, roster = OfficeRecords(tx, context, office, terms), context.membership.roster
+        for author, author_terms in terms.items():
+            if (
+                author == context.member_id or not author_terms
+            ):  # recalled, but the election has not been replicated yet
+                continue
+            if offices.is_office_holder(terms, author, now_ms) and roster.is_member(author):
+                continue
+            rows = list(office_records.build_countersignatures(author))
+            if rows:
+                post_commit.merge(own_records.publish_records(tx, context, rows))
+    return post_commit

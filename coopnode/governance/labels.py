@@ -1,0 +1,312 @@
+"""Localized descriptions of proposals, decision rules and tallies."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.common import i18n
+from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.charter import DAY_MS, SECOND_MS, VotingRule
+from coopnode.protocol.governance.parameters import CRITERION_PREFIX, PolicyValue
+from coopnode.protocol.governance.polls import PollTally
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.tally import CountResult
+
+_ = i18n._
+ngettext = i18n.ngettext
+moment = i18n.format_datetime
+NameResolver = Callable[[bytes], str]
+_PLACEHOLDER = re.compile(r"{(\w+)}")
+Phrase = tuple[str | bytes | int, ...]
+"""A sentence with deferred parts: bytes are member IDs, and ints are Unix timestamps in ms."""
+
+RANKED_BALLOT_WEIGHT = 100_000
+"""Initial weight of a ranked ballot; see protocol/spec/voting.md."""
+_MINUTE_MS, _HOUR_MS = 60 * SECOND_MS, 3_600 * SECOND_MS
+
+
+def make_phrase(text: str, /, **values: str | bytes | int | Phrase) -> Phrase:
+    """Translate `text` and fill its `{name}` placeholders with text, member IDs, timestamps or phrases."""
+    parts: list[str | bytes | int] = []
+    for index, part in enumerate(_PLACEHOLDER.split(_(text))):
+        value = values[part] if index % 2 else part
+        parts += value if isinstance(value, tuple) else [value]
+    return tuple(item for item in parts if item != "")
+
+
+@dataclass(frozen=True, slots=True)
+class PhraseRenderer:
+    """Renders phrases using the members' current names."""
+
+    get_name: NameResolver
+    format_time: Callable[[int], str] = moment
+
+    def render(self, phrase: Phrase) -> str:
+        """Return the phrase as text."""
+        return "".join(map(self._render_part, phrase))
+
+    def get_sorted_names(self, members: Iterable[bytes]) -> list[str]:
+        """Return the members' names in alphabetical order."""
+        return sorted(map(self.get_name, members), key=str.casefold)
+
+    def _render_part(self, part: str | bytes | int) -> str:
+        if isinstance(part, str):
+            return part
+        return self.get_name(part) if isinstance(part, bytes) else self.format_time(part)
+
+
+def join_members(members: Iterable[bytes]) -> Phrase:
+    """Return a phrase that renders as "Anna, Bert, Carl"."""
+    parts: list[bytes | str] = []
+    for member_id in members:
+        parts += [member_id, ", "]
+    return tuple(parts[:-1])
+
+
+def get_parameter_label(name: str) -> str:
+    """Return the label of a policy parameter, falling back to its quoted name."""
+    labels = {
+        "fee_bp": _("the fee on members' sales"),
+        "central_billing": _("whether members pay each other through the co-op's bill"),
+        "admission": _("who admits newcomers"),
+        "seconders": _("how many must second a proposal"),
+        "attesters": _("how many must vouch for each criterion of a newcomer"),
+        "wait_ms": _("how long newcomers wait for their vote"),
+        "late_ms": _("how long a poll goes on if its result turns late"),
+        "dormant_ms": _("how long a member may miss all polls before it counts as dormant"),
+        "teller_seats": _("the number of tellers"),
+        "reconvene_ms": _("how long lost tellers have to come back"),
+        "settle_ms": _("how long ballots have to arrive after closing"),
+    }
+    return labels.get(name, f"'{name.removeprefix(CRITERION_PREFIX)}'")
+
+
+def ensure_period(text: str) -> str:
+    """Append a period unless the text already ends a sentence."""
+    return text if text.endswith((".", "?", "!")) else f"{text}."
+
+
+def format_duration(ms: int) -> str:
+    """Format a duration, such as "14 days" or "36 hours"."""
+    if ms >= DAY_MS and ms % DAY_MS == 0:
+        return ngettext("{number} day", "{number} days", ms // DAY_MS)
+    if ms >= _HOUR_MS and ms % _HOUR_MS == 0:
+        return ngettext("{number} hour", "{number} hours", ms // _HOUR_MS)
+    if ms >= _MINUTE_MS and ms % _MINUTE_MS == 0:
+        return ngettext("{number} minute", "{number} minutes", ms // _MINUTE_MS)
+    if ms >= SECOND_MS and ms % SECOND_MS == 0:
+        return ngettext("{number} second", "{number} seconds", ms // SECOND_MS)
+    return f"{ms} ms" if ms else _("no time")
+
+
+def format_percent(share_bp: int) -> str:
+    """Format basis points, such as "50 %" or "66.67 %"."""
+    whole, rest = divmod(share_bp, 100)
+    return i18n.format_decimal(f"{whole}.{rest:02}".rstrip("0").rstrip(".")) + " %"
+
+
+def format_policy_value(name: str, value: PolicyValue) -> str:
+    """Format a policy parameter according to its unit suffix."""
+    if isinstance(value, str):
+        return value or _("nothing")
+    if name.endswith("_bp"):
+        return format_percent(value)
+    if name.endswith("_ms"):
+        return format_duration(value)
+    return i18n.format_integer(value)
+
+
+def serialize_rule(rule: VotingRule) -> Json:
+    """Return a decision rule as JSON, including a description."""
+    threshold = (
+        _("more than half of yes and no")
+        if rule.threshold_bp == 5_000
+        else _("at least {share} of yes and no", share=format_percent(rule.threshold_bp))
+    )
+    parts = [
+        _("{duration} notice", duration=format_duration(rule.notice_ms)) if rule.notice_ms else _("no notice"),
+        _("{duration} to vote", duration=format_duration(rule.window_ms)),
+        _("{share} must take part", share=format_percent(rule.quorum_bp)) if rule.quorum_bp else _("no quorum"),
+        threshold,
+        _("in force after {duration}", duration=format_duration(rule.timelock_ms))
+        if rule.timelock_ms
+        else _("in force at once"),
+    ]
+    return {
+        "notice_ms": rule.notice_ms,
+        "window_ms": rule.window_ms,
+        "quorum_bp": rule.quorum_bp,
+        "threshold_bp": rule.threshold_bp,
+        "timelock_ms": rule.timelock_ms,
+        "text": "; ".join(parts),
+    }
+
+
+def serialize_teller_quorum(tellers: int) -> Json:
+    """Return how many tellers are needed to finalize a block and how many may be faulty."""
+    return {"tellers": tellers, "quorum": quorum_size(tellers), "may_be_away": tellers - quorum_size(tellers)}
+
+
+def serialize_effect(fields: Mapping[str, Any], get_name: NameResolver) -> Json:
+    """Return the kind and description of a proposal's effect."""
+    return {"what": fields["what"], "text": PhraseRenderer(get_name).render(describe_effect(fields))}
+
+
+def describe_effect(fields: Mapping[str, Any]) -> Phrase:
+    """Return a phrase describing a proposal's effect."""
+    kind, member = fields["what"], fields.get("member", b"")
+    match kind:
+        case "resolve":
+            return make_phrase("says what the members want")
+        case "set" if str(fields["name"]).startswith(CRITERION_PREFIX):
+            criterion, question = fields["name"].removeprefix(CRITERION_PREFIX), fields["value"]
+            if question:
+                return make_phrase(
+                    "asks members to be '{criterion}': {question}", criterion=criterion, question=question
+                )
+            return make_phrase("drops '{criterion}'", criterion=criterion)
+        case "set":
+            name = fields["name"]
+            return make_phrase(
+                "sets {name} to {value}",
+                name=get_parameter_label(name),
+                value=format_policy_value(name, fields["value"]),
+            )
+        case "number":
+            return make_phrase("sets {name} to the median of all ballots", name=get_parameter_label(fields["name"]))
+        case "rule":
+            text = serialize_rule(VotingRule(*fields["rule"]))["text"]
+            return make_phrase(
+                "changes how decisions of the class '{decision}' are taken: {rule}",
+                decision=fields["decision"],
+                rule=text,
+            )
+        case "elect":
+            candidates = join_members(fields["candidates"])
+            return make_phrase("elects: {office} (candidates: {members})", office=fields["office"], members=candidates)
+        case "recall":
+            return make_phrase("ends the term of {member}: {office}", member=member, office=fields["office"])
+        case "spend":
+            money = format_minor(fields["amount_minor"], fields["currency"])
+            return make_phrase("spends {money} on {purpose}", money=money, purpose=fields["to"])
+        case "admit":
+            return make_phrase("admits {name}", name=get_applicant_name(fields["application"]))
+        case "suspend":
+            return make_phrase(
+                "suspends {member} for {duration}", member=member, duration=format_duration(fields["for_ms"])
+            )
+        case "expel":
+            return make_phrase("expels {member}", member=member)
+        case "reinstate":
+            return make_phrase("makes {member} a full member", member=member)
+        case "appeal":
+            return make_phrase("lifts an expulsion")
+        case "rekey":
+            number = format_key_fingerprint(fields["statement"])
+            return make_phrase("gives {member} a new key, number {number}", member=member, number=number)
+        case _other:
+            return make_phrase("does something that this version does not know: {what}", what=kind)
+
+
+def format_key_fingerprint(statement: bytes) -> str:
+    """Return the fingerprint of a new key, such as "3f2a 9c1b 77aa 01de"."""
+    digits = signing.parse_signed_object(statement, len(statement)).object_id.hex()[:16]
+    return " ".join(digits[start : start + 4] for start in range(0, len(digits), 4))
+
+
+def get_applicant_name(application: bytes) -> str:
+    """Return the name given in a membership application."""
+    name: str = statements.decode_statement_as(application, statements.APPLICATION).fields["name"]
+    return name
+
+
+def with_candidate_names(fields: Mapping[str, Any], get_name: NameResolver) -> Mapping[str, Any]:
+    """Return a proposal's fields with the candidates' real names as options.
+
+    The proposer's labels could name someone other than the member who would take office.
+    """
+    if fields["effect"]["what"] != "elect":
+        return fields
+    return {**fields, "options": [get_name(member_id) for member_id in fields["effect"]["candidates"]]}
+
+
+def format_choice(choice: Any, proposal: Mapping[str, Any]) -> str:
+    """Format a ballot for display."""
+    if not isinstance(choice, list):
+        name = proposal["effect"].get("name", "")
+        return (
+            format_policy_value(name, choice)
+            if isinstance(choice, int)
+            else {"yes": _("yes"), "no": _("no"), "abstain": _("abstain")}.get(choice, choice)
+        )
+    options: Sequence[str] = proposal["options"]
+    if proposal["method"] in ("score", "star"):
+        return ", ".join(f"{option}: {score}" for option, score in zip(options, choice, strict=False))
+    separator = " > " if proposal["method"] == "ranked" else ", "
+    return separator.join(options[index] for index in choice if index < len(options)) or _("none of them")
+
+
+def format_result(count: CountResult, proposal: Mapping[str, Any]) -> str:
+    """Format a result, such as "7 yes, 2 no, 1 abstained"."""
+    options: Sequence[str] = proposal["options"]
+    parts = []
+    if count.rounds:
+        kind, _target, chosen, figures = count.rounds[0]
+        if kind == "votes":
+            parts.append(
+                _("{yes} yes, {no} no", yes=i18n.format_integer(figures[0]), no=i18n.format_integer(figures[1]))
+            )
+        elif kind == "median":
+            below, same, above = map(i18n.format_integer, figures)
+            median = format_policy_value(proposal["effect"].get("name", ""), chosen[0])
+            text = _("{median} is the median: {below} below, {same} the same, {above} above")
+            parts.append(text.format(median=median, below=below, same=same, above=above))
+        else:
+            # Ranked ballots have fractional weights, but all are whole in the first round.
+            unit = RANKED_BALLOT_WEIGHT if kind == "first" else 1
+            ranked = sorted(zip(figures, options, strict=False), key=lambda item: -item[0])
+            listing = ", ".join(f"{option} {i18n.format_integer(votes // unit)}" for votes, option in ranked)
+            labels = {"approvals": _("approvals"), "scores": _("points"), "first": _("first choices")}
+            parts.append(f"{labels.get(kind, kind)}: {listing}")
+    if count.abstain:
+        parts.append(ngettext("{number} abstained", "{number} abstained", count.abstain))
+    text = ", ".join(parts) or _("no ballots")
+    if options and count.chosen:
+        text += _("; chosen: {names}", names=", ".join(options[item] for item in count.chosen))
+    return text
+
+
+def format_turnout(voters: int, eligible: int, quorum: int) -> str:
+    """Describe the turnout and whether the quorum is reached."""
+    missing = quorum - voters
+    voted = _(
+        "{voters} of {entitled} voted", voters=i18n.format_integer(voters), entitled=i18n.format_integer(eligible)
+    )
+    if missing > 0:
+        more = _("{number} more needed for the quorum of {quorum}")
+        return f"{voted}; {more.format(number=i18n.format_integer(missing), quorum=i18n.format_integer(quorum))}"
+    return f"{voted}; {_('the quorum of {quorum} is reached', quorum=i18n.format_integer(quorum))}"
+
+
+def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> Json:
+    """Return a tally as JSON: turnout, leading options and counting rounds."""
+    count, options = tally.count, proposal["options"]
+    return {
+        "entitled": tally.eligible_count,
+        "voters": count.voters,
+        "abstain": count.abstain,
+        "quorum": tally.quorum,
+        "reached": tally.has_quorum,
+        "carried": tally.is_passed,
+        "doubled": tally.equivocator_count,
+        "chosen": [options[item] if options else item for item in count.chosen],
+        "rounds": [list(item) for item in count.rounds],
+        "text": format_result(count, proposal),
+        "turnout": format_turnout(count.voters, tally.eligible_count, tally.quorum),
+    }

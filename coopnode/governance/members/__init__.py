@@ -1,0 +1,1 @@
+"""Membership: creating and joining a co-op, invitations, the roster and the member's keys."""

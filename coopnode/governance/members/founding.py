@@ -1,0 +1,165 @@
+"""Operations to create a co-op, invite members, show status and override publishing safeguards."""
+
+from __future__ import annotations
+
+from coopnode.catalog import publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
+from coopnode.core.charter_presets import CHARTER_PRESETS
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.governance.alerts import get_alerts, get_term_end_warning
+from coopnode.governance.views import GovernanceView
+from coopnode.p2p.address_policy import AddressKind, classify_url
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.state import DORMANT
+from coopnode.storage import Transaction
+
+MAX_INVITATION_DAYS = 366
+
+
+@operation("coop.found")
+def create_coop(
+    tx: Transaction, context: NodeContext, *, name: str, charter: str = "worker"
+) -> tuple[Json, PostCommit]:
+    """Create a co-op with this member as its founder."""
+    template = CHARTER_PRESETS.get(charter)
+    if template is None:
+        raise InvalidInputError(f"There is no charter '{charter}': choose one of {', '.join(CHARTER_PRESETS)}.")
+    post_commit = context.create_coop(tx, name, template)
+    membership = context.require_membership()
+    post_commit.roster_changed = True
+    return {
+        "coop": membership.roster.name,
+        "coop_id": membership.coop_id.hex(),
+        "member": context.member_id.hex(),
+    }, post_commit
+
+
+@operation("coop.invite")
+def create_invitation(
+    tx: Transaction, context: NodeContext, *, uses: int = 1, days: int = 14, endpoints: list[str] | None = None
+) -> tuple[Json, PostCommit]:
+    """Create an invitation."""
+    if not 1 <= days <= MAX_INVITATION_DAYS:
+        raise InvalidInputError(f"An invitation can hold for 1 to {MAX_INVITATION_DAYS} days.")
+    if not 1 <= uses <= 100:
+        raise InvalidInputError("An invitation can be used 1 to 100 times.")
+    urls = endpoints or get_own_endpoints(context)
+    text, post_commit = context.create_invitation(tx, uses, days, urls)
+    is_loopback_only = all(classify_url(url) is AddressKind.LOOPBACK for url in urls)
+    admission = parameters.get_choice_parameter(context.require_membership().roster.policy, "admission")
+    return {
+        "invitation": text,
+        "uses": uses,
+        "days": days,
+        "endpoints": urls,
+        "admission": admission,
+        "only_here": is_loopback_only,
+    }, post_commit
+
+
+@operation("coop.show", reads=True)
+def show_coop(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return the co-op's identity, policy and members."""
+    membership = context.require_membership()
+    return {
+        "coop": membership.roster.name,
+        "coop_id": membership.coop_id.hex(),
+        "page": membership.roster.slot,
+        "state": membership.roster.state_hash.hex(),
+        "policy": dict(membership.roster.policy),
+        "members": CatalogReader(tx, context).list_members(),
+    }, PostCommit()
+
+
+@operation("status", reads=True)
+def show_status(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return the node's status."""
+    membership = context.membership
+    catalog = CatalogReader(tx, context)
+    members = [] if membership is None else catalog.list_members()
+    own_head = context.publisher.get_own_head(tx)
+    entry = None if membership is None else membership.roster.members.get(context.member_id)
+    return {
+        "name": context.config.name,
+        "member": context.member_id.hex(),
+        "folder": str(context.data_dir.path),
+        "coop": None if membership is None else membership.roster.name,
+        "coop_id": None if membership is None else membership.coop_id.hex(),
+        "is_member": context.is_member,
+        "standing": None if entry is None else entry.status,
+        "page": None if membership is None else membership.roster.slot,
+        "votes_waiting": 0 if membership is None else len(GovernanceView(tx, context, catalog).list_awaiting_ballot()),
+        "members": members,
+        "coverage": None if membership is None else catalog.get_coverage(),
+        "replica": publication_status.get_replication_status(context, members),
+        "own_head": None
+        if own_head is None
+        else {"epoch": own_head.version.epoch, "rev": own_head.version.rev, "records": own_head.record_count},
+        "frontier": tx.gossip_items.get_frontier().hex(),
+        "parked": context.ingest.deferred_count,
+        "refused": tx.meta.get_rejection_counts(),
+        "contradictions": len(tx.gossip_items.list_evidence()),
+        "alarms": get_alerts(tx, context),
+        "notes": [
+            *publication_status.list_quota_warnings(context, own_head),
+            *publication_status.list_feed_warnings(tx),
+            *_membership_notes(context),
+        ],
+        "faults": publication_status.list_author_faults(tx, catalog),
+        **publication_status.get_publication_status(tx, context),
+    }, PostCommit()
+
+
+def _membership_notes(context: NodeContext) -> list[str]:
+    """Return notes for the operator about dormancy and the tellers' term of office."""
+    if context.membership is None:
+        return []
+    state = context.membership.roster
+    entry, term_note = state.members.get(context.member_id), get_term_end_warning(state, context.env.now_ms())
+    is_dormant = context.is_member and entry is not None and entry.status == DORMANT
+    dormant_note = "You count as dormant and have no vote: `coopnode coop wake` gives it back."
+    return [*([dormant_note] if is_dormant else []), *([] if term_note is None else [term_note])]
+
+
+@operation("publish.override")
+def override_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Publish even though too few members have responded."""
+    context.require_membership()
+    context.publisher.force_ready(tx, context.membership)
+    post_commit = context.process_pending(tx)
+    return publication_status.get_publication_status(tx, context), post_commit
+
+
+@operation("takeover")
+def take_over_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Make this node the member's active publisher."""
+    context.require_membership()
+    context.publisher.take_over(tx, context.membership)
+    post_commit = context.process_pending(tx)
+    post_commit.heads.extend(context.publisher.recovery_targets.values())
+    return publication_status.get_publication_status(tx, context), post_commit
+
+
+def get_own_endpoints(context: NodeContext) -> list[str]:
+    """Return the URLs at which other nodes can reach this one, according to its settings."""
+    if context.config.hosting_url:  # new members contact our host, which is also in the co-op
+        return [context.config.hosting_url]
+    if context.config.public_url:
+        return [context.config.public_url]
+    if context.config.host in ("0.0.0.0", "::"):  # noqa: S104  # only compared, not bound
+        raise InvalidInputError(
+            "This node listens on all addresses, and nothing says at which of them others find it: set 'public_url' "
+            'in its settings, such as "http://192.168.1.20:8420".'
+        )
+    if context.config.port == 0:
+        raise InvalidInputError(
+            "This node takes any free port: start it first, or set 'port' or 'public_url' in its settings."
+        )
+    return [f"http://{context.config.host}:{context.config.port}"]
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,219 @@
+"""Operations to rotate, encrypt, inspect and recover the member's keys."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from coopnode.catalog import member_names as catalog_member_names
+from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.core import keystore
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.publisher import PublisherPhase
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.governance import labels as governance_labels
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.limits import EPOCHS_PER_KEY
+from coopnode.storage import Transaction
+
+
+@operation("key.rotate")
+def rotate_keys(
+    tx: Transaction, context: NodeContext, *, recovery: str | None = None, passphrase: str | None = None
+) -> tuple[Json, PostCommit]:
+    """Rotate the signing key. With the recovery key, also replace the rotation and recovery keys."""
+    seed = None if recovery is None else keystore.parse_recovery_key(recovery)
+    next_seed = None if seed is None else context.env.random_bytes(32)
+    is_encrypted = keystore.is_encrypted(context.data_dir.keys)
+    if is_encrypted:
+        keystore.load_keys(context.data_dir.keys, passphrase)  # rejects a wrong passphrase before anything changes
+    current_keys = _get_rotation_base(context, is_recovery=seed is not None)
+    epoch = _next_key_epoch(max(context.publisher.get_epoch(tx), current_keys.identity.current.epoch))
+    new_keys = keystore.rotate_keys(current_keys, epoch, context.env.random_bytes, seed, next_seed)
+    # Save the key file first: losing a key after announcing it would lock the member out.
+    keystore.save_keys(context.data_dir.keys, new_keys, passphrase if is_encrypted else None, context.env.random_bytes)
+    if (
+        len(current_keys.identity_log) > len(context.keys.identity_log)
+        and context.publisher.phase is PublisherPhase.HALTED
+    ):
+        context.publisher.take_over(
+            tx, context.membership
+        )  # publishing was halted because this node had the outdated key
+    post_commit = context.rotate_key(tx, new_keys)
+    return {
+        "epoch": new_keys.identity.current.epoch,
+        "key": new_keys.identity.current.key.hex(),
+        "recovery": None if next_seed is None else keystore.format_recovery_key(next_seed),
+    }, post_commit
+
+
+@operation("key.protect")
+def set_key_passphrase(
+    tx: Transaction, context: NodeContext, *, passphrase: str | None = None, new: str | None = None
+) -> tuple[Json, PostCommit]:
+    """Encrypt the key file with the passphrase `new`, or decrypt it if None. `passphrase` is the current one."""
+    path = context.data_dir.keys
+    keystore.save_keys(path, keystore.load_keys(path, passphrase), new, context.env.random_bytes)
+    return {"sealed": new is not None}, PostCommit()
+
+
+@operation("key.paper", reads=True)
+def verify_recovery_key(tx: Transaction, context: NodeContext, *, recovery: str) -> tuple[Json, PostCommit]:
+    """Verify a recovery key and return the member it belongs to. Raises NodeError if it is not current."""
+    if not keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(recovery)):
+        raise NodeError(
+            "This is not the recovery key of this member: it belongs to another one, or was replaced. Look for the "
+            "latest sheet of paper."
+        )
+    membership = context.membership
+    return {
+        "name": context.config.name,
+        "member": context.member_id.hex(),
+        "coop": "" if membership is None else membership.roster.name,
+        "coop_id": "" if membership is None else membership.coop_id.hex(),
+        "recovery": recovery,
+    }, PostCommit()
+
+
+def _next_key_epoch(epoch: int) -> int:
+    """Return the first epoch of the next key, skipping any that a lost node or an attacker may have used."""
+    return (epoch // EPOCHS_PER_KEY + 1) * EPOCHS_PER_KEY
+
+
+def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.MemberKeys:
+    """Return our keys with the valid identity log, up to the fork if there is one.
+
+    A key file restored from backup may lack later rotations. The recovery key overrides both sides of a fork.
+    """
+    identity = _get_replicated_identity(context)
+    if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
+        raise NodeError("The members have not voted for your new key yet: there is nothing to replace.")
+    if identity is None:
+        return context.keys
+    replicated_log = tuple(statement.signed.to_bytes() for statement in identity.log)
+    if not identity.is_frozen:
+        is_behind = (
+            len(replicated_log) > len(context.keys.identity_log)
+            and replicated_log[: len(context.keys.identity_log)] == context.keys.identity_log
+        )
+        return replace(context.keys, identity_log=replicated_log) if is_behind else context.keys
+    if not is_recovery:
+        raise NodeError(
+            "Two changes of your key contradict each other, and another one would not help. With the recovery key from "
+            "paper it does: `coopnode key rotate --recovery`. Without it, `coopnode key show` says what to do."
+        )
+    return replace(context.keys, identity_log=replicated_log)
+
+
+@operation("key.show", reads=True)
+def show_key(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return whether the co-op accepts this node's key, and the claim text if a vote is needed.
+
+    `state` is `holds` (valid), `claimed` (awaiting a vote), `contested` (conflicting rotation) or `replaced`.
+    """
+    identity, current = _get_replicated_identity(context), context.keys.identity.current
+    state, claim, own_statement = "holds", None, None
+    if identity is not None and context.require_membership().roster.members.get(context.member_id) is not None:
+        own_statement = _find_successor_statement(context)
+        if context.publisher.is_awaiting_key_vote(context.require_membership()):
+            state = "claimed" if own_statement is not None else "replaced"
+        elif identity.is_frozen:
+            state = "contested"
+        elif identity.current.key != current.key:
+            state = "replaced"
+    if state in ("claimed", "contested") and own_statement is not None:
+        claim = keystore.format_claim(own_statement.signed.to_bytes())
+    return {
+        "member": context.member_id.hex(),
+        "key": current.key.hex(),
+        "epoch": current.epoch,
+        "state": state,
+        "line": claim,
+        "check": None
+        if claim is None or own_statement is None
+        else governance_labels.format_key_fingerprint(own_statement.signed.to_bytes()),
+    }, PostCommit()
+
+
+def _get_replicated_identity(context: NodeContext) -> MemberIdentity | None:
+    """Return this member's identity as the co-op knows it."""
+    return None if context.membership is None else context.membership.get_identity(context.member_id)
+
+
+def _find_successor_statement(context: NodeContext) -> IdentityStatement | None:
+    """Return our identity statement that follows the one in the roster, which a vote can approve."""
+    recorded = context.require_membership().roster.members[context.member_id].identity_id
+    statements = (identity.decode_identity_statement(encoded) for encoded in context.keys.identity_log)
+    return next((statement for statement in statements if statement.prev == recorded), None)
+
+
+def recover_keys(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    member: str,
+    member_names: dict[bytes, str],
+    passphrase: str | None = None,
+    recovery: str | None = None,
+) -> Json:
+    """Create new keys in this data directory for a `member` (name or ID) who has lost their node.
+
+    With the `recovery` key they are valid immediately; otherwise the members must vote. The directory then belongs to
+    that member and must be reopened. Raises NotFoundError, InvalidInputError or NodeError.
+    """
+    membership = context.require_membership()
+    members = membership.roster.members
+    member_id = catalog_member_names.resolve_member(
+        member,
+        [(candidate, member_names.get(candidate, candidate.hex())) for candidate in members],
+        "coopnode coop roster",
+    )
+    entry, identity = members[member_id], membership.get_identity(member_id)
+    name = member_names.get(member_id, member_id.hex())
+    if not entry.is_current:
+        raise NotFoundError(f"{name} does not belong to the co-op any more: join it as somebody new.")
+    assert identity is not None, "the book brings the identity of everybody on the roster"
+    if keystore.is_encrypted(context.data_dir.keys):
+        keystore.load_keys(context.data_dir.keys, passphrase)
+    else:
+        passphrase = None
+    epoch = _next_key_epoch(max(entry.epoch, identity.current.epoch))
+    if recovery is None:
+        keys, recovery_seed = keystore.generate_claim_keys(
+            _statement_chain(identity, entry.identity_id), epoch, context.env.random_bytes
+        )
+    else:
+        replicated_log = tuple(statement.signed.to_bytes() for statement in identity.log)
+        recovery_seed = context.env.random_bytes(32)
+        keys = keystore.rotate_keys(
+            keystore.MemberKeys(b"", b"", replicated_log, entry.identity_id),
+            epoch,
+            context.env.random_bytes,
+            keystore.parse_recovery_key(recovery),
+            recovery_seed,
+        )
+    context.consensus.suspend_voting(tx)  # the lost node may have signed blocks that are unknown here
+    keystore.save_keys(context.data_dir.keys, keys, passphrase, context.env.random_bytes)
+    return {
+        "coop": membership.roster.name,
+        "coop_id": membership.coop_id.hex(),
+        "member": member_id.hex(),
+        "name": name,
+        "line": keystore.format_claim(keys.identity_log[-1]) if recovery is None else None,
+        "check": governance_labels.format_key_fingerprint(keys.identity_log[-1]) if recovery is None else None,
+        "recovery": keystore.format_recovery_key(recovery_seed),
+    }
+
+
+def _statement_chain(identity: MemberIdentity, last_id: bytes) -> list[IdentityStatement]:
+    """Return the identity statements from the first one to `last_id`."""
+    by_id = {statement.statement_id: statement for statement in identity.branches}
+    path = [by_id[last_id]]
+    while path[0].prev is not None:
+        path.insert(0, by_id[path[0].prev])
+    return path
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

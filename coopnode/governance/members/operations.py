@@ -1,0 +1,181 @@
+"""Operations on the co-op's roster, policy and minutes, and on members' own statements."""
+
+from __future__ import annotations
+
+from coopnode.catalog.member_names import MemberNames
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.governance import audit, minutes, parameter_history, proposal_builder
+from coopnode.governance import service as governance_service
+from coopnode.governance.labels import PhraseRenderer
+from coopnode.governance.views import GovernanceView
+from coopnode.protocol.governance import block_validation, parameters, statements
+from coopnode.protocol.governance.statements import RECONVENE
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+
+MAX_BLOCKS = 1_000
+
+
+@operation("coop.policy", reads=True)
+def show_policy(tx: Transaction, context: NodeContext, *, name: str | None = None) -> tuple[Json, PostCommit]:
+    """Return the policy parameters and decision rules, or one parameter with its history."""
+    governance = GovernanceView(tx, context)
+    if name is None:
+        return {"policy": governance.list_policy(), "charter": governance.list_charter_rules()}, PostCommit()
+    parameter = proposal_builder.find_policy_parameter(context, governance.list_policy(), name)
+    rule = next(
+        (candidate for candidate in governance.list_charter_rules() if candidate["decision"] == parameter["decision"]),
+        None,
+    )
+    return parameter | {
+        "rule": rule,
+        "history": parameter_history.get_parameter_history(tx, context.require_membership(), parameter["name"]),
+    }, PostCommit()
+
+
+@operation("coop.roster", reads=True)
+def show_roster(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return the members and their status."""
+    return {"members": GovernanceView(tx, context).list_roster()}, PostCommit()
+
+
+@operation("coop.tellers", reads=True)
+def show_tellers(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return the tellers and officeholders."""
+    return GovernanceView(tx, context).get_tellers(), PostCommit()
+
+
+@operation("coop.applications", reads=True)
+def list_applications(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return the pending membership applications and their unmet criteria."""
+    state = context.require_membership().roster
+    names = MemberNames(CatalogReader(tx, context), state)
+    now_ms = context.env.now_ms()
+    results = []
+    for application in proposal_builder.get_pending_applications(tx):
+        invitation = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
+        inviter = None if invitation is None else statements.decode_statement(invitation).member_id
+        criteria = (
+            parameters.get_criteria(state.policy) if parameters.get_int_parameter(state.policy, "attesters") else {}
+        )
+        results.append(
+            {
+                "member": application.member_id.hex(),
+                "name": application.fields["name"],
+                "said_ms": application.revision // 1_000,
+                "associate": bool(application.fields.get("associate")),
+                "invited_by": None if inviter is None else names.get_name(inviter),
+                "unmet": [name for name in criteria if not state.meets_criterion(application.member_id, name, now_ms)],
+            }
+        )
+    return {
+        "admission": parameters.get_choice_parameter(state.policy, "admission"),
+        "applications": results,
+    }, PostCommit()
+
+
+# Minutes
+
+
+@operation("minutes.read", reads=True)
+def read_minutes(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    since: int = 0,
+    since_ms: int = 0,
+    limit: int = 20,
+    page: int | None = None,
+) -> tuple[Json, PostCommit]:
+    """Return the latest `limit` blocks at or after slot `since` and time `since_ms`, or a single block."""
+    chronicle, catalog = minutes.get_minutes_cache(context), CatalogReader(tx, context)
+    blocks = chronicle.get_blocks(tx, context)
+    formatter = PhraseRenderer(lambda member_id: chronicle.get_member_name(catalog, member_id))
+    if page is not None:
+        blocks = [block for block in blocks if block.slot == page]
+        if not blocks:
+            raise NotFoundError(
+                f"There is no page {page}. `coopnode minutes` shows the latest ones with their numbers."
+            )
+    matching = [block for block in blocks if block.slot >= since and block.time_ms >= since_ms]
+    latest = matching[-max(1, min(limit, MAX_BLOCKS)) :]
+    return {
+        "coop": context.require_membership().roster.name,
+        "total": len(matching),
+        "pages": [minutes.serialize_block(block, formatter, all_voters=page is not None) for block in latest],
+    }, PostCommit()
+
+
+@operation("minutes.verify", reads=True)
+def verify_minutes(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Verify the whole chain."""
+    return audit.audit_chain(tx, context).to_json(), PostCommit()
+
+
+# Member statements
+
+
+@operation("coop.vouch")
+def attest_member(
+    tx: Transaction, context: NodeContext, *, member: str, criterion: str, until_ms: int, why: str = ""
+) -> tuple[Json, PostCommit]:
+    """Attest that a member or applicant meets a membership criterion. An `until_ms` of 0 revokes it."""
+    criteria = parameters.get_criteria(context.require_membership().roster.policy)
+    if criterion not in criteria:
+        criterion_names = ", ".join(criteria) or "none so far"
+        raise InvalidInputError(
+            f"'{criterion}' is no criterion that the members have voted: there is {criterion_names}."
+        )
+    subject_id = proposal_builder.resolve_member_or_applicant(tx, context, member)
+    if subject_id == context.member_id:
+        raise InvalidInputError("Nobody can vouch for itself: ask another member.")
+    post_commit = governance_service.attest_member(tx, context, subject_id, criterion, until_ms, why)
+    post_commit.merge(context.process_pending(tx))
+    name = proposal_builder.get_display_name(tx, context, subject_id)
+    return {
+        "member": subject_id.hex(),
+        "name": name,
+        "criterion": criterion,
+        "question": criteria[criterion],
+        "until_ms": until_ms,
+    }, post_commit
+
+
+@operation("coop.leave")
+def leave_coop(tx: Transaction, context: NodeContext, *, why: str = "") -> tuple[Json, PostCommit]:
+    """Leave the co-op."""
+    name = context.require_membership().roster.name
+    post_commit = governance_service.leave_coop(tx, context, why)
+    post_commit.merge(context.process_pending(tx))
+    return {"coop": name}, post_commit
+
+
+@operation("coop.wake")
+def reactivate_membership(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Reactivate this dormant member."""
+    post_commit = governance_service.reactivate_membership(tx, context)
+    post_commit.merge(context.process_pending(tx))
+    return {}, post_commit
+
+
+@operation("coop.reconvene")
+def call_reconvene(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Call on the members to continue without the current tellers."""
+    post_commit = governance_service.call_to_reconvene(tx, context)
+    post_commit.merge(context.process_pending(tx))
+    state = context.require_membership().roster
+    calls = (statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(RECONVENE.encode()))
+    callers = {call.member_id for call in calls if call.fields["parent"] == state.block_id}
+    return {
+        "calls": len(callers),
+        "needed": block_validation.reconvene_quorum_size(len(state.active)),
+        "wait_ms": parameters.get_int_parameter(state.policy, "reconvene_ms"),
+    }, post_commit
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

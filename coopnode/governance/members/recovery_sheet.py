@@ -1,0 +1,62 @@
+"""Printable sheet with a member's recovery key.
+
+The page is one self-contained file. It includes instructions because its reader may have lost the machine. The key is
+not stored.
+"""
+
+from __future__ import annotations
+
+from html import escape
+
+import segno
+
+_TEMPLATE = """<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="referrer" content="no-referrer">
+<title>Recovery key of {name}</title>
+<style>
+body {{ font: 12pt/1.5 sans-serif; max-width: 17cm; margin: 1cm auto; color: #000; background: #fff }}
+h1 {{ font-size: 18pt }}
+dt {{ font-weight: bold }}
+dd {{ margin: 0 0 .6em; overflow-wrap: anywhere }}
+.key {{ font: bold 15pt/1.6 monospace; border: 2px solid; padding: .4em .6em }}
+svg {{ width: 5.5cm; height: 5.5cm }}
+code {{ font-size: 10.5pt }}
+@media print {{ .screen {{ display: none }} }}
+</style>
+<p class="screen"><strong>Print this page, then delete the file.</strong></p>
+<h1>Recovery key of {name}</h1>
+<p class="key">{key}</p>
+{code}
+<dl>
+<dt>Member</dt><dd>{name}<br><code>{member}</code></dd>
+<dt>Co-op</dt><dd>{coop}</dd>
+<dt>Printed</dt><dd>{day}. A later key makes this one void.</dd>
+</dl>
+<h2>Lock it away</h2>
+<p>Whoever has this sheet can become this member. Keep it where you keep contracts, not beside the machine.</p>
+<h2>If the machine is lost</h2>
+<ol>
+<li>Install coopnode on another machine, and type <code>coopnode init</code>.</li>
+<li>Ask any member of the co-op for an invitation.</li>
+<li>Type <code>coopnode key regain INVITATION {member} --recovery --sheet new.html</code>, then the key above, or scan
+it.</li>
+<li>Print the page new.html, which makes this one void, and type <code>coopnode run</code>.
+Your catalogue comes back from the others.</li>
+</ol>
+<p>With a backup it is <code>coopnode restore FILE</code>, and this sheet stays good.</p>
+<h2>If somebody may have copied your keys</h2>
+<p>Type <code>coopnode key rotate --recovery</code> on your node, then the key above.
+The copies are worth nothing then.</p>
+</html>
+"""
+
+
+def render_recovery_sheet(*, name: str, member: str, recovery: str, day: str, coop: str = "", coop_id: str = "") -> str:
+    """Render the sheet as HTML. Without a co-op, it has a blank line to fill in by hand."""
+    code = segno.make_qr(recovery, error="q").svg_inline(scale=4, border=4, omitsize=True, light="#fff")
+    coop_html = f"{escape(coop)}<br><code>{escape(coop_id)}</code>" if coop else "_" * 40
+    return _TEMPLATE.format(
+        name=escape(name), member=escape(member), key=escape(recovery), code=code, coop=coop_html, day=escape(day)
+    )

@@ -1,0 +1,164 @@
+"""The minutes: a readable view of the chain, with decisions and voters.
+
+Finalized blocks never change, so `MinutesCache` reads the chain incrementally. Member names are resolved at render
+time. See `audit` for verification.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from weakref import WeakKeyDictionary
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common import i18n
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.governance import labels
+from coopnode.governance.block_summary import BlockChange, summarize_block
+from coopnode.governance.labels import PhraseRenderer
+from coopnode.protocol.governance import block_validation, blocks, polls, statements
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.blocks import Block, FinalityCertificate
+from coopnode.protocol.governance.state import CoopState, create_genesis_state
+from coopnode.storage import Transaction
+
+BATCH_SIZE = 500
+"""Finality certificates loaded per query."""
+MAX_LISTED_VOTERS = 50
+"""Voters are named in block lists only up to this number. The detail view names all."""
+
+
+@dataclass(frozen=True, slots=True)
+class BlockSummary:
+    """A finalized block and its changes."""
+
+    slot: int
+    block_id: bytes
+    time_ms: int
+    term: int
+    leader: bytes | None
+    """The member that proposed the block; None for genesis."""
+    signers: tuple[bytes, ...]
+    """Tellers whose signatures on this or a later block finalized it."""
+    changes: tuple[BlockChange, ...]
+
+
+class MinutesCache:
+    """Thread-safe cache of the summaries of all finalized blocks."""
+
+    def __init__(self) -> None:
+        self._cached: tuple[CoopState | None, tuple[BlockSummary, ...]] = (None, ())
+        self._names: dict[bytes, str] = {}
+
+    def get_member_name(self, catalog: CatalogReader, member_id: bytes) -> str:
+        """Return a member's current name, falling back to the name on its application."""
+        name = catalog.get_member_name(member_id)
+        return self._names.get(member_id, name) if member_id.hex().startswith(name) else name
+
+    def get_blocks(self, tx: Transaction, context: NodeContext) -> Sequence[BlockSummary]:
+        """Return all finalized blocks, genesis first. Raises NodeError if the node has no co-op."""
+        membership = context.require_membership()
+        state, summaries = self._cached
+        if state is None:
+            state = create_genesis_state(membership.genesis)
+            founders = labels.make_phrase(
+                "The co-op is founded by {members}.", members=labels.join_members(sorted(state.members))
+            )
+            genesis = BlockSummary(0, state.block_id, state.time_ms, 0, None, (), (BlockChange("founded", founders),))
+            summaries = (genesis,)
+        identities = membership.build_block_context()
+        while certificates := tx.blocks.list_after(state.slot, BATCH_SIZE):
+            new_summaries: list[BlockSummary] = []
+            for data in certificates:
+                certificate = blocks.decode_certificate(data)
+                signers = tuple(sorted(vote.member_id for vote in certificate.finals))
+                for block, before, after in replay_certificate(certificate, state, identities):
+                    header = (block.slot, block.block_id, block.time_ms, block.teller_epoch, block.leader)
+                    new_summaries.append(BlockSummary(*header, signers, summarize_block(block, before, after)))
+                    state = after
+                    self._names.update(_iter_applicants(block))
+            summaries = (*summaries, *new_summaries)
+        self._cached = state, summaries
+        return summaries
+
+
+_CACHES: WeakKeyDictionary[NodeContext, dict[str, MinutesCache]] = WeakKeyDictionary()
+
+
+def get_minutes_cache(context: NodeContext) -> MinutesCache:
+    """Return the node's shared cache for the current locale."""
+    return _CACHES.setdefault(context, {}).setdefault(i18n.get_locale(), MinutesCache())
+
+
+def _iter_applicants(block: Block) -> Iterator[tuple[bytes, str]]:
+    """Yield (member ID, name) for each member admitted by a block."""
+    for action in block.actions:
+        if action["act"] == "admit":
+            application = statements.decode_statement(action["application"])
+            yield application.member_id, application.fields["name"]
+
+
+def find_last_tally(summaries: Sequence[BlockSummary], poll_id: bytes) -> tuple[BlockSummary, BlockChange] | None:
+    """Return the block and change holding the latest finalized tally of a poll."""
+    for summary in reversed(summaries):
+        for change in summary.changes:
+            if change.count is not None and change.poll is not None and change.poll.poll_id == poll_id:
+                return summary, change
+    return None
+
+
+def replay_certificate(
+    certificate: FinalityCertificate, before: CoopState, identities: BlockContext
+) -> Iterator[tuple[Block, CoopState, CoopState]]:
+    """Yield each block with the states before and after it. The certificate must already be verified."""
+    state = epoch_state = before
+    epoch_start = block_validation.find_reconvene_index(certificate)
+    for index, block in enumerate(certificate.blocks):
+        if index == epoch_start:
+            state = epoch_state = block_validation.apply_reconvene(state, certificate.calls, block.time_ms, identities)
+        if block_validation.has_teller_change(state, epoch_state):
+            return  # the rest are empty blocks that only finalize the change of tellers
+        after = block_validation.execute_block(state, epoch_state, block.slot, block.time_ms, block.actions, identities)
+        after = replace(after, block_id=block.block_id)
+        identities = identities.with_block_identities(after)
+        yield block, before, after
+        before = state = after
+
+
+# Rendering
+
+
+def serialize_block(summary: BlockSummary, renderer: PhraseRenderer, *, all_voters: bool = True) -> Json:
+    """Return a block as JSON. Long voter lists are omitted unless `all_voters` is set."""
+    return {
+        "page": summary.slot,
+        "id": summary.block_id.hex(),
+        "time_ms": summary.time_ms,
+        "term": summary.term,
+        "secretary": None if summary.leader is None else summary.leader.hex(),
+        "secretary_name": None if summary.leader is None else renderer.get_name(summary.leader),
+        "signed_by": [renderer.get_name(teller) for teller in summary.signers],
+        "entries": [_serialize_change(change, renderer, all_voters=all_voters) for change in summary.changes],
+    }
+
+
+def _serialize_change(change: BlockChange, renderer: PhraseRenderer, *, all_voters: bool) -> Json:
+    poll, count = change.poll, change.count
+    result: Json = {
+        "what": change.kind,
+        "text": renderer.render(change.phrase),
+        "poll": None if poll is None else poll.poll_id.hex(),
+        "title": None if poll is None else poll.proposal.fields["title"],
+    }
+    if poll is None or count is None:
+        return result
+    result["tally"] = labels.serialize_tally(
+        polls.PollTally(count, len(poll.voters), poll.quorum),
+        labels.with_candidate_names(poll.proposal.fields, renderer.get_name),
+    )
+    if all_voters or len(poll.voters) <= MAX_LISTED_VOTERS:
+        voted = frozenset(change.voted)
+        result["voted"] = renderer.get_sorted_names(voted)
+        result["absent"] = renderer.get_sorted_names(voter for voter in poll.voters if voter not in voted)
+    return result

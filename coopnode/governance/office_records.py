@@ -1,0 +1,58 @@
+"""Office records: content that office holders publish on behalf of the co-op."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.governance import offices
+from coopnode.governance.countersignatures import OfficeRecords
+from coopnode.protocol.catalog import office_records
+from coopnode.protocol.catalog.office_records import OfficeRecord
+from coopnode.protocol.errors import ProtocolError
+from coopnode.storage import Transaction
+
+
+def load_office_records(
+    tx: Transaction, context: NodeContext, office: str, collections: Iterable[str]
+) -> dict[str, tuple[OfficeRecord, ...]]:
+    """Return the valid records of an office, grouped by subject, newest first."""
+    terms = offices.get_terms(tx, context.require_membership(), office)
+    source, selected = OfficeRecords(tx, context, office, terms), frozenset(collections)
+    rows = (
+        (author, *row) for author in terms for row in source.get_valid_records(author).values() if row[0] in selected
+    )
+    return office_records.group_valid_records(_parse_records(rows), terms, context.env.now_ms())
+
+
+def publish_office_records(
+    tx: Transaction, context: NodeContext, rows: Iterable[tuple[str, str, dict[str, Any]]], after_ms: int
+) -> PostCommit:
+    """Publish (collection, subject, value) rows with a timestamp later than `after_ms`.
+
+    The caller checks authorization. Raises InvalidInputError for an invalid value.
+    """
+    at_ms = max(context.env.now_ms(), after_ms + 1)  # the previous author's clock may be ahead of ours
+    entries = list(rows)
+    try:
+        for collection, _, value in entries:
+            office_records.check_office_record(collection, value)
+    except ProtocolError as error:
+        raise InvalidInputError(f"This cannot be published: {error.detail}.", problem=error.reason.value) from error
+    return own_records.publish_records(
+        tx,
+        context,
+        [(name, office_records.make_office_record_key(subject, at_ms), value) for name, subject, value in entries],
+    )
+
+
+def _parse_records(rows: Iterable[tuple[bytes, str, bytes, bytes]]) -> Iterator[OfficeRecord]:
+    for author, collection, key, value in rows:
+        try:
+            yield office_records.decode_office_record(author, collection, key, value)
+        except ProtocolError:
+            continue  # an invalid record counts as absent

@@ -1,0 +1,54 @@
+"""Current and past holders of elected offices, derived from the chain."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.catalog.office_records import OfficeTerm
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.polls import PollResult
+from coopnode.protocol.governance.state import PollOutcome
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.storage import Transaction
+
+
+def get_terms(tx: Transaction, membership: CoopMembership, office: str) -> dict[bytes, list[OfficeTerm]]:
+    """Return the terms of all current and past holders of an office, sorted by member ID."""
+    terms_by_member: defaultdict[bytes, list[OfficeTerm]] = defaultdict(list)
+    for proposal, outcome in list_passed_proposals(tx, membership):
+        effect = proposal.fields["effect"]
+        if effect["what"] == "elect" and effect["office"] == office:
+            for index in outcome.chosen:
+                terms_by_member[effect["candidates"][index]].append(
+                    (outcome.time_ms, outcome.time_ms + effect["term_ms"])
+                )
+        elif effect["what"] == "recall" and effect["office"] == office:
+            ended = [(start_ms, min(end_ms, outcome.time_ms)) for start_ms, end_ms in terms_by_member[effect["member"]]]
+            terms_by_member[effect["member"]] = ended
+    for member_id, until_ms in membership.roster.offices.get(office, ()):
+        terms_by_member[member_id] = terms_by_member[member_id] or [(0, until_ms)]
+    holders = dict(membership.roster.offices.get(office, ()))
+    for member_id in terms_by_member.keys() & membership.roster.members.keys() - holders.keys():
+        # The holder left the co-op and rejoined without the office, so cut the term short.
+        since_ms, now_ms = membership.roster.members[member_id].since_ms, membership.roster.time_ms
+        terms_by_member[member_id] = [
+            (start, min(end, since_ms) if end > now_ms else end) for start, end in terms_by_member[member_id]
+        ]
+    return dict(sorted(terms_by_member.items()))
+
+
+def is_office_holder(terms_by_member: Mapping[bytes, Sequence[OfficeTerm]], member_id: bytes, now_ms: int) -> bool:
+    """Return whether one of the member's terms covers `now_ms`."""
+    return any(start_ms <= now_ms <= end_ms for start_ms, end_ms in terms_by_member.get(member_id, ()))
+
+
+def list_passed_proposals(tx: Transaction, membership: CoopMembership) -> Sequence[tuple[SignedStatement, PollOutcome]]:
+    """Return all passed proposals with their outcomes, in block order."""
+    passed = [candidate for candidate in membership.roster.outcomes.values() if candidate.result is PollResult.PASSED]
+    return [
+        (statements.decode_statement(data), outcome)
+        for outcome in sorted(passed, key=lambda candidate: (candidate.slot, candidate.poll_id))
+        for data in tx.poll_archive.list_statements(outcome.poll_id, statements.PROPOSAL)
+    ]

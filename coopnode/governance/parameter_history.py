@@ -1,0 +1,43 @@
+"""History of a policy parameter, derived from the charter and the passed polls."""
+
+from __future__ import annotations
+
+from coopnode.common.schemas import Json
+from coopnode.core.membership import CoopMembership
+from coopnode.governance import labels
+from coopnode.protocol.governance import parameters, statements
+from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.governance.polls import PollResult
+from coopnode.storage import Transaction
+
+
+def get_parameter_history(tx: Transaction, membership: CoopMembership, name: str) -> list[Json]:
+    """Return the values of a parameter since genesis, oldest first. Empty if it was never set."""
+    initial = membership.genesis.policy.get(name)
+    parameter = parameters.PARAMETERS.get(name)
+    if initial is None and parameter is not None:
+        initial = parameter.default
+    history = [] if initial is None else [_build_entry(name, initial, 0, membership.genesis.time_ms, None)]
+    decision = parameters.get_decision_class(name)
+    passed = [
+        candidate
+        for candidate in membership.roster.outcomes.values()
+        if candidate.result is PollResult.PASSED and candidate.decision == decision
+    ]
+    for outcome in sorted(passed, key=lambda candidate: (candidate.slot, candidate.time_ms)):
+        for data in tx.poll_archive.list_statements(outcome.poll_id, statements.PROPOSAL):
+            effect = statements.decode_statement(data).fields["effect"]
+            if effect["what"] in ("set", "number") and effect["name"] == name:
+                value = effect["value"] if effect["what"] == "set" else outcome.chosen[0]
+                history.append(_build_entry(name, value, outcome.slot, outcome.time_ms, outcome.poll_id))
+    return history
+
+
+def _build_entry(name: str, value: PolicyValue, slot: int, since_ms: int, poll_id: bytes | None) -> Json:
+    return {
+        "value": value,
+        "text": labels.format_policy_value(name, value),
+        "page": slot,
+        "since_ms": since_ms,
+        "proposal": None if poll_id is None else poll_id.hex(),
+    }

@@ -1,0 +1,144 @@
+"""Parsers for user input: durations, percentages, policy values and ballots.
+
+Kept cheap to import because the CLI uses it before contacting a node. Invalid or ambiguous input raises
+InvalidInputError; for example, a bare `2` for the fee could mean 2% or 0.02%.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from coopnode.common.errors import InvalidInputError
+
+SECOND_MS = 1_000
+DAY_MS = 86_400 * SECOND_MS
+_UNITS_MS = {
+    "s": SECOND_MS,
+    "m": 60 * SECOND_MS,
+    "h": 3_600 * SECOND_MS,
+    "d": DAY_MS,
+    "w": 7 * DAY_MS,
+    "y": 365 * DAY_MS,
+}
+MAX_DURATION_MS = 10 * 366 * DAY_MS
+MAX_SCORE = 5
+ABSTAIN = "abstain"
+_ANSWER_ALIASES = {"yes": "yes", "y": "yes", "no": "no", "n": "no", "abstain": ABSTAIN, "abstention": ABSTAIN}
+BallotChoice = str | int | list[int]
+
+
+def parse_duration(text: str) -> int:
+    """Parse "20s", "10m", "12h", "7d", "2w", "1y" or "0" into milliseconds."""
+    cleaned = re.sub(r"\s", "", text).lower()
+    match = re.fullmatch(r"([0-9]{1,9})(s|m|h|d|w|y)(?:ec|in|ours?|ays?|eeks?|ears?)?", cleaned)
+    duration_ms = 0 if cleaned == "0" else -1 if match is None else int(match[1]) * _UNITS_MS[match[2]]
+    if not 0 <= duration_ms <= MAX_DURATION_MS:
+        raise InvalidInputError(
+            f"'{text}' is not a length of time: write 20s, 10m, 12h, 7d, 2w or 1y, at most 10 years."
+        )
+    return duration_ms
+
+
+def parse_percentage(text: str) -> int:
+    """Parse "50", "66.67" or "50 %" into basis points."""
+    match = re.fullmatch(r"([0-9]{1,3})(?:[.,]([0-9]{1,2}))?\s*%?", text.strip())
+    share_bp = -1 if match is None else int(match[1]) * 100 + int((match[2] or "").ljust(2, "0"))
+    if not 0 <= share_bp <= 10_000:
+        raise InvalidInputError(
+            f"'{text}' is not a percentage: write 0 to 100, with at most two decimals, such as 66.67."
+        )
+    return share_bp
+
+
+def parse_policy_value(name: str, text: str) -> int | str:
+    """Parse a policy parameter according to its unit suffix (`_bp` or `_ms`)."""
+    stripped = text.strip()
+    if name.endswith("_bp"):
+        match = re.fullmatch(r"([0-9]{1,9})\s*bp", stripped.lower())
+        if match is not None:
+            return int(match[1])
+        if stripped.endswith("%"):
+            return parse_percentage(stripped)
+        problem = "could mean two things" if re.fullmatch(r"[0-9.,]+", stripped) else "is not a share"
+        raise InvalidInputError(
+            f"'{text}' {problem}: write a percentage, such as 1.5%, or hundredths of a percent, such as 150bp."
+        )
+    if name.endswith("_ms"):
+        return parse_duration(stripped)
+    return int(stripped) if re.fullmatch(r"-?[0-9]{1,15}", stripped) else text
+
+
+def parse_choice(text: str, method: str, options: Sequence[str], name: str = "") -> BallotChoice:
+    """Parse a ballot for a poll. For numeric polls, `name` is the parameter being set.
+
+    Options are identified by their text, a prefix, or their 1-based number.
+    """
+    stripped = text.strip()
+    answer = _ANSWER_ALIASES.get(stripped.lower())
+    if answer == ABSTAIN:
+        return ABSTAIN
+    if method == "yes_no":
+        if answer is None:
+            raise InvalidInputError(f"'{text}' is no answer to this question: say yes, no or abstain.")
+        return answer
+    if method == "number":
+        number = parse_policy_value(name, stripped)
+        if not isinstance(number, int):
+            raise InvalidInputError(f"'{text}' is not a number: this vote asks for one, or say abstain.")
+        return number
+    if method in ("score", "star"):
+        return _parse_scores(stripped, options)
+    parts = re.split(r"\s*>\s*" if ">" in stripped else r"\s*[,;]\s*", stripped)
+    if len(parts) == 1 and re.fullmatch(r"[0-9]+(\s+[0-9]+)+", stripped):
+        parts = stripped.split()
+    chosen = [parse_option(part, options) for part in parts if part]
+    if len(set(chosen)) < len(chosen) or not chosen:
+        raise InvalidInputError(f"Name each choice once, {_format_example(method, options)}.")
+    return chosen if method == "ranked" else sorted(chosen)
+
+
+def parse_option(text: str, options: Sequence[str]) -> int:
+    """Return the 0-based index of the option that `text` identifies."""
+    query = text.strip().casefold()
+    exact = [index for index, label in enumerate(options) if label.casefold() == query]
+    if len(exact) == 1:
+        return exact[0]
+    if query.isdecimal() and 1 <= int(query) <= len(options):
+        return int(query) - 1
+    prefix_matches = [index for index, label in enumerate(options) if query and label.casefold().startswith(query)]
+    if len(prefix_matches) == 1:
+        return prefix_matches[0]
+    listing = ", ".join(f"{number} {label}" for number, label in enumerate(options, 1))
+    problem = "fits several choices" if prefix_matches or exact else "is not one of the choices"
+    raise InvalidInputError(f"'{text.strip()}' {problem}: {listing}. Write the name or the number.")
+
+
+def _parse_scores(text: str, options: Sequence[str]) -> list[int]:
+    """Parse "Anna=5, Bert=2" into one score per option. Omitted options score 0."""
+    scores: dict[int, int] = {}
+    rest = text
+    while rest:
+        match = re.match(r"(.+?)\s*[=:]\s*([0-9]+)(?:\s*[,;]\s*|\s+|$)", rest)
+        if match is None or int(match[2]) > MAX_SCORE:
+            raise InvalidInputError(
+                f"'{rest}' gives no points: write each choice with 0 to 5, {_format_example('score', options)}."
+            )
+        index = parse_option(match[1], options)
+        if index in scores:
+            raise InvalidInputError(f"'{options[index]}' has points twice: name each choice once.")
+        scores[index] = int(match[2])
+        rest = rest[match.end() :]
+    if not scores:
+        raise InvalidInputError(f"Give points from 0 to 5, {_format_example('score', options)}.")
+    return [scores.get(index, 0) for index in range(len(options))]
+
+
+def _format_example(method: str, options: Sequence[str]) -> str:
+    """Return an example ballot for error messages."""
+    sample = [*options[:2]]
+    if method in ("score", "star"):
+        return "such as '" + ", ".join(f"{label}={points}" for label, points in zip(sample, (5, 2), strict=False)) + "'"
+    if method == "ranked":
+        return "the best first, such as '" + " > ".join(sample) + "'"
+    return "such as '" + ", ".join(sample) + "'"

@@ -1,0 +1,282 @@
+"""Read-only API schemas for governance: proposals, minutes, policy parameters and tellers.
+
+Members vote through their own node, not through this API.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from msgspec import Meta
+
+from coopnode.common.schemas import (
+    MAX_LIMIT,
+    MAX_ROW_OFFSET,
+    ApiRequest,
+    ApiResponse,
+    Count,
+    DurationMs,
+    HexHash,
+    MemberId,
+    PaginatedResponse,
+    TimestampMs,
+    describe_field,
+)
+
+PolicyValueField = int | str
+ProposalStateName = Literal[
+    "proposed", "notice", "open", "counting", "carried", "enacted", "rejected", "no_quorum", "void"
+]
+
+
+class MinutesRequest(ApiRequest, frozen=True, kw_only=True):
+    """Pagination of the minutes."""
+
+    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="How many pages.")] = 20
+    offset: Annotated[int, Meta(ge=0, le=MAX_ROW_OFFSET, description="How many to pass over.")] = 0
+
+
+class ProposalEffectSchema(ApiResponse, frozen=True, kw_only=True):
+    """What happens if a proposal passes."""
+
+    what: Annotated[str, describe_field("A word of the specification, 11.13.")]
+    text: Annotated[str, describe_field("Goes on after the word it.")]
+
+
+class TallySchema(ApiResponse, frozen=True, kw_only=True):
+    """A vote count. While the result is hidden, only turnout is reported."""
+
+    entitled: Count
+    voters: Count
+    quorum: int | None = None
+    turnout: str = ""
+    text: Annotated[str, describe_field("The result in words.")] = ""
+    abstain: int | None = None
+    doubled: Annotated[int | None, describe_field("Voters whose ballots contradict each other and do not count.")] = (
+        None
+    )
+    reached: Annotated[bool | None, describe_field("Whether enough have taken part.")] = None
+    carried: bool | None = None
+    chosen: Annotated[tuple[PolicyValueField, ...], describe_field("Options in order, or the median of a number.")] = ()
+    rounds: Annotated[
+        tuple[tuple[Any, ...], ...], describe_field("[word, options, chosen, figures], as in the specification, 11.5.")
+    ] = ()
+
+
+class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
+    """A proposal and its current state."""
+
+    id: HexHash
+    title: str
+    proposer: MemberId
+    proposer_name: str
+    said_ms: TimestampMs
+    method: Literal["yes_no", "number", "approval", "score", "star", "ranked"]
+    effect: ProposalEffectSchema
+    decision: Annotated[str | None, describe_field("The class of decision; null: it could not come to a vote now.")]
+    hidden: Annotated[bool, describe_field("Whether results are shown only when the poll has closed.")]
+    review_ms: int | None
+    state: ProposalStateName
+    opens_ms: int | None
+    closes_ms: int | None
+    enact_ms: int | None
+    page: Annotated[int | None, describe_field("The page of the minute book that says how it has ended.")]
+    official: Annotated[bool, describe_field("Whether the poll is over, by the minute book.")]
+    tally: TallySchema | None
+
+
+class ProposalListResponse(PaginatedResponse, frozen=True, kw_only=True):
+    """Proposals: active ones first, then newest first."""
+
+    proposals: tuple[ProposalSchema, ...]
+
+
+class VotingRuleSchema(ApiResponse, frozen=True, kw_only=True):
+    """A voting rule. See protocol/spec/consensus.md."""
+
+    notice_ms: DurationMs
+    window_ms: DurationMs
+    quorum_bp: int
+    threshold_bp: int
+    timelock_ms: DurationMs
+    text: str
+
+
+class CharterRuleSchema(VotingRuleSchema, frozen=True, kw_only=True):
+    """The voting rule for one decision class."""
+
+    decision: str
+
+
+class BallotSchema(ApiResponse, frozen=True, kw_only=True):
+    """A member's ballot in readable form."""
+
+    member: MemberId
+    name: str
+    choice: str
+    why: str
+
+
+class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):
+    """A member's comment on a proposal."""
+
+    member: MemberId
+    name: str
+    text: str
+    said_ms: TimestampMs
+
+
+class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True):
+    """One entry in the minutes."""
+
+    what: Annotated[str, describe_field("One word for programs: opened, counted, enacted, value, joined and so on.")]
+    text: str
+    poll: HexHash | None
+    title: str | None
+    tally: TallySchema | None = None
+    voted: tuple[str, ...] = ()
+    absent: tuple[str, ...] = ()
+
+
+class DatedMinutesEntrySchema(MinutesEntrySchema, frozen=True, kw_only=True):
+    """A minutes entry with its block number and time."""
+
+    page: int
+    time_ms: TimestampMs
+
+
+class ProposalDetailResponse(ProposalSchema, frozen=True, kw_only=True):
+    """A proposal with its ballots, comments and minutes."""
+
+    text: str
+    options: tuple[str, ...]
+    seats: int
+    rule: Annotated[VotingRuleSchema | None, describe_field("null: it is over.")]
+    reach: Annotated[tuple[int, ...] | None, describe_field("Least and greatest number that a ballot may name.")]
+    seconds: Annotated[tuple[str, ...], describe_field("Who has seconded it.")]
+    seconds_needed: int
+    ballots: tuple[BallotSchema, ...]
+    comments: tuple[ProposalCommentSchema, ...]
+    outcome: Annotated[ProposalCommentSchema | None, describe_field("What the proposer has said of what came of it.")]
+    minutes: tuple[DatedMinutesEntrySchema, ...]
+
+
+class MinutesBlockSchema(ApiResponse, frozen=True, kw_only=True):
+    """One block, rendered as minutes."""
+
+    page: int
+    id: HexHash
+    time_ms: TimestampMs
+    term: int
+    secretary: MemberId | None
+    secretary_name: str | None
+    signed_by: tuple[str, ...]
+    entries: tuple[MinutesEntrySchema, ...]
+
+
+class MinutesResponse(PaginatedResponse, frozen=True, kw_only=True):
+    """The minutes, newest block first."""
+
+    pages: tuple[MinutesBlockSchema, ...]
+
+
+class PolicyParameterSchema(ApiResponse, frozen=True, kw_only=True):
+    """A policy parameter with its voted or default value."""
+
+    name: str
+    value: PolicyValueField | None
+    text: str
+    meaning: str
+    decision: Annotated[str, describe_field("The class of decision that sets it.")]
+    reach: Annotated[
+        tuple[int, ...] | None, describe_field("Least and greatest value that one decision can set from here.")
+    ]
+    bounds: Annotated[tuple[int, ...] | None, describe_field("Least and greatest value ever.")]
+    reach_text: tuple[str, ...] | None
+    bounds_text: tuple[str, ...] | None
+    words: Annotated[tuple[str, ...], describe_field("What a text may be; empty: anything.")]
+    page: Annotated[int | None, describe_field("The page that has set it; null: the default holds.")]
+    since_ms: int | None
+
+
+class PolicyHistoryEntrySchema(ApiResponse, frozen=True, kw_only=True):
+    """A past value of a policy parameter."""
+
+    value: PolicyValueField
+    text: str
+    page: int
+    since_ms: TimestampMs
+    proposal: Annotated[HexHash | None, describe_field("The vote that has set it; null: the charter.")]
+
+
+class PolicyHistoryResponse(PolicyParameterSchema, frozen=True, kw_only=True):
+    """A policy parameter with its history."""
+
+    history: tuple[PolicyHistoryEntrySchema, ...]
+
+
+class PolicyResponse(ApiResponse, frozen=True, kw_only=True):
+    """All policy parameters."""
+
+    policy: tuple[PolicyParameterSchema, ...]
+
+
+class CharterResponse(ApiResponse, frozen=True, kw_only=True):
+    """The voting rules for all decision classes."""
+
+    charter: tuple[CharterRuleSchema, ...]
+
+
+class MembershipSchema(ApiResponse, frozen=True, kw_only=True):
+    """A current or former member."""
+
+    member: MemberId
+    name: str
+    status: Literal["active", "newcomer", "associate", "dormant", "suspended", "left", "expelled"]
+    since_ms: TimestampMs
+    sponsor_name: Annotated[str | None, describe_field("Who has brought it in; null: a founder.")]
+    absent_since_ms: int | None
+    votes_from_ms: int | None
+    suspended_until_ms: int | None
+    criteria: Annotated[tuple[str, ...], describe_field("Voted criteria that enough members vouch for.")]
+
+
+class RosterResponse(PaginatedResponse, frozen=True, kw_only=True):
+    """All current and former members, in order of joining."""
+
+    members: tuple[MembershipSchema, ...]
+
+
+class TellerSchema(ApiResponse, frozen=True, kw_only=True):
+    """A teller, that is, a validator that signs blocks."""
+
+    member: MemberId
+    name: str
+    elected: bool
+
+
+class TellerQuorumSchema(ApiResponse, frozen=True, kw_only=True):
+    """The number of tellers, the signatures required, and how many tellers may be offline."""
+
+    tellers: int
+    quorum: int
+    may_be_away: int
+
+
+class OfficeHolderSchema(ApiResponse, frozen=True, kw_only=True):
+    """An office holder."""
+
+    member: MemberId
+    name: str
+    until_ms: TimestampMs
+
+
+class TellersResponse(ApiResponse, frozen=True, kw_only=True):
+    """The current tellers and office holders."""
+
+    term: int
+    elected_until_ms: Annotated[int | None, describe_field("End of the term of the elected ones.")]
+    warning: Annotated[str | None, describe_field("A sentence, where that is near and no election is under way.")]
+    needed: TellerQuorumSchema
+    tellers: tuple[TellerSchema, ...]
+    offices: dict[str, tuple[OfficeHolderSchema, ...]]

@@ -1,0 +1,195 @@
+"""Governance actions of this member: propose, second, vote, comment, attest, leave and so on.
+
+Functions run in the writer's transaction and return the signed statements for broadcast. Protocol rules are checked up
+front so that the user gets a useful error.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.governance import labels
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import ballot_lists, statements
+from coopnode.protocol.governance.actions import voting
+from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.state import DORMANT, NEWCOMER
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.storage import Transaction
+
+
+@dataclass(frozen=True, slots=True)
+class ProposalDraft:
+    """An unsigned proposal."""
+
+    title: str
+    text: str = ""
+    effect: dict[str, Any] = field(default_factory=lambda: {"what": "resolve"})
+    method: str = "yes_no"
+    options: tuple[str, ...] = ()
+    seats: int = 1
+    window_ms: int = 0
+    """Voting period. Values below the charter's period, including 0, mean the charter's period."""
+    is_hidden: bool = False
+    """Whether results stay hidden until the poll closes."""
+    review_ms: int = 0
+    """When the decision should be reviewed; 0 if unspecified."""
+
+
+def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft) -> tuple[SignedStatement, PostCommit]:
+    """Sign a proposal. Its poll opens with the next block once it has enough seconds."""
+    membership = context.require_membership()
+    if draft.effect["what"] != "appeal":
+        require_voting_rights(context)
+    item = context.sign_statement(
+        tx,
+        statements.PROPOSAL,
+        {
+            "title": draft.title,
+            "text": draft.text,
+            "method": draft.method,
+            "options": list(draft.options),
+            "seats": draft.seats,
+            "window_ms": draft.window_ms,
+            "hidden": draft.is_hidden,
+            "review_ms": draft.review_ms,
+            "effect": draft.effect,
+        },
+    )
+    proposal = statements.decode_statement(item.data)
+    now_ms = max(context.env.now_ms(), membership.roster.time_ms)
+    try:
+        voting.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
+    except ProtocolError as error:  # the rollback discards the signed statement
+        message = f"This could not come to a vote: {error.detail}."
+        raise InvalidInputError(message, problem=error.reason.value) from error
+    return proposal, PostCommit(own_items=[item])
+
+
+def require_voting_rights(context: NodeContext) -> None:
+    """Raise NodeError with an explanation if this member cannot vote at present."""
+    state = context.require_membership().roster
+    entry = state.members.get(context.member_id)
+    if entry is None or entry.is_active or not entry.is_current:
+        return  # non-members are reported elsewhere
+    if entry.suspended_until_ms:
+        until = labels.moment(entry.suspended_until_ms)
+        raise NodeError(_("You are suspended until {moment} and have no vote.", moment=until))
+    if entry.status == NEWCOMER:
+        from_ms = labels.moment(state.get_voting_start_ms(entry))
+        raise NodeError(
+            _("You are new and have a vote from {moment} on. You can comment on everything.", moment=from_ms)
+        )
+    if entry.status == DORMANT:
+        raise NodeError(
+            "You have missed all votes for long and count as dormant: `coopnode coop wake` gives you your vote."
+        )
+    raise NodeError(
+        "You trade without a vote. The members can give you one: ask one of them to propose it (`--reinstate`)."
+    )
+
+
+def second_proposal(tx: Transaction, context: NodeContext, proposal_id: bytes) -> PostCommit:
+    """Second a proposal."""
+    require_voting_rights(context)
+    return PostCommit(own_items=[context.sign_statement(tx, statements.SECOND, {"proposal": proposal_id})])
+
+
+def cast_ballot(
+    tx: Transaction, context: NodeContext, poll: PollState, choice: Any, reason: str = ""
+) -> tuple[SignedStatement, PostCommit]:
+    """Cast or change this member's ballot."""
+    now_ms = context.env.now_ms()
+    if now_ms < poll.opens_at_ms:
+        raise NodeError("Voting has not begun: until then there is time to read, ask and comment.")
+    if now_ms >= poll.closes_at_ms:
+        raise NodeError("This poll is closed and being counted. `coopnode vote show` says what comes of it.")
+    if context.member_id not in poll.electorate:
+        require_voting_rights(context)
+        raise NodeError(
+            "You have no vote here: who votes was settled when this was put to the vote, and you came later."
+        )
+    if isinstance(choice, int) and not poll.low <= choice <= poll.high:
+        name = poll.effect.get("name", "")
+        low, high = labels.format_policy_value(name, poll.low), labels.format_policy_value(name, poll.high)
+        requested = labels.format_policy_value(name, choice)
+        raise InvalidInputError(
+            _("{value} is too far: this vote can set it from {low} to {high}.", value=requested, low=low, high=high)
+        )
+    fields: dict[str, Any] = {"proposal": poll.poll_id, "choice": choice}
+    earlier = ballot_lists.build_earlier_field(_get_own_ballot(tx, context, poll))
+    if earlier:
+        fields["earlier"] = earlier
+    if reason:
+        fields["why"] = reason
+    item = context.sign_statement(tx, statements.BALLOT, fields)
+    return statements.decode_statement(item.data), PostCommit(own_items=[item])
+
+
+def _get_own_ballot(tx: Transaction, context: NodeContext, poll: PollState) -> SignedStatement | None:
+    items = (statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(poll.poll_id))
+    ballots = (
+        statement
+        for statement in items
+        if statement.kind == statements.BALLOT and statement.member_id == context.member_id
+    )
+    return max(ballots, key=lambda statement: statement.order, default=None)
+
+
+def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text: str) -> PostCommit:
+    """Publish a comment on a proposal."""
+    numbers = [
+        statement.fields["number"]
+        for statement in (statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(proposal_id))
+        if statement.kind == statements.COMMENT and statement.member_id == context.member_id
+    ]
+    fields = {"proposal": proposal_id, "number": max(numbers, default=-1) + 1, "text": text}
+    return PostCommit(own_items=[context.sign_statement(tx, statements.COMMENT, fields)])
+
+
+def publish_outcome(tx: Transaction, context: NodeContext, proposal: SignedStatement, text: str) -> PostCommit:
+    """Publish the proposer's outcome statement for a poll."""
+    if proposal.member_id != context.member_id:
+        raise NodeError("Only the proposer writes what came of a vote; `coopnode vote comment` is for everybody.")
+    return PostCommit(
+        own_items=[context.sign_statement(tx, statements.OUTCOME, {"proposal": proposal.statement_id, "text": text})]
+    )
+
+
+def attest_member(
+    tx: Transaction, context: NodeContext, subject_id: bytes, criterion: str, until_ms: int, reason: str
+) -> PostCommit:
+    """Attest that a member meets a criterion. An `until_ms` of 0 revokes the attestation."""
+    fields = {"about": subject_id, "criterion": criterion, "until_ms": until_ms, "why": reason}
+    return PostCommit(own_items=[context.sign_statement(tx, statements.ATTESTATION, fields)])
+
+
+def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> PostCommit:
+    """Leave the co-op, effective with the next block."""
+    membership = context.require_membership()
+    if membership.roster.active == (context.member_id,):
+        raise NodeError("You are the only active member: nobody could write down that you leave. Just stop the node.")
+    return PostCommit(
+        own_items=[context.sign_statement(tx, statements.LEAVE, {"slot": membership.roster.slot, "why": reason})]
+    )
+
+
+def reactivate_membership(tx: Transaction, context: NodeContext) -> PostCommit:
+    """Request reactivation of this dormant member."""
+    membership = context.require_membership()
+    entry = membership.roster.members.get(context.member_id)
+    if entry is None or entry.status != DORMANT:
+        raise NodeError("This member is not dormant: there is nothing to wake.")
+    return PostCommit(own_items=[context.sign_statement(tx, statements.REACTIVATE, {"slot": membership.roster.slot})])
+
+
+def call_to_reconvene(tx: Transaction, context: NodeContext) -> PostCommit:
+    """Call on the members to replace unresponsive tellers."""
+    context.require_membership()
+    fields = {"parent": context.consensus.get_tip_block_id(tx), "said_ms": context.env.now_ms()}
+    return PostCommit(own_items=[context.sign_statement(tx, statements.RECONVENE, fields)])

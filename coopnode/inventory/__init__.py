@@ -1,0 +1,1 @@
+"""The member's own listings and stock: editing, importing, exporting, feeds and reordering."""

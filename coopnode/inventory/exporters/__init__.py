@@ -1,0 +1,1 @@
+"""Writes the member's listings in other systems' formats. The entry point is `registry`."""

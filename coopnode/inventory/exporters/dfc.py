@@ -1,0 +1,104 @@
+"""Streaming exporter for Data Food Consortium (DFC) JSON-LD, as used by Open Food Network.
+
+Each listing becomes a SuppliedProduct (description), a CatalogItem (stock) and an Offer (price).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from decimal import Decimal
+from typing import Any
+
+import msgspec
+
+from coopnode.common.money import currency_exponent
+from coopnode.inventory.exporters.models import ExportSeller
+from coopnode.inventory.importers.models import ImportedListing
+
+CONTEXT = "https://w3id.org/dfc/ontology/context/context_1.16.0.json"
+UNITS = {"C62": "Piece", "KGM": "Kilogram", "GRM": "Gram", "LTR": "Litre", "MLT": "Millilitre"}
+CURRENCIES = {
+    "EUR": "dfc-m:Euro",
+    "GBP": "dfc-m:PoundSterling",
+    "USD": "dfc-m:USDollar",
+    "AUD": "dfc-m:AustralianDollar",
+    "CAD": "dfc-m:CanadianDollar",
+}
+"""The currencies in the DFC vocabulary. Others use the EU's currency authority list."""
+EU_CURRENCY_IRI = "http://publications.europa.eu/resource/authority/currency/"
+_ENCODER = msgspec.json.Encoder(decimal_format="number")
+
+
+def write_catalog(listings: Iterable[ImportedListing], seller_info: ExportSeller) -> Iterator[str]:
+    """Yield the document in chunks."""
+    seller = f"{seller_info.url.rstrip('/')}/members/{seller_info.member}"
+    enterprise = {"@id": seller, "@type": "dfc-b:Enterprise", "dfc-b:name": seller_info.name}
+    yield f'{{"@context":"{CONTEXT}","@graph":[\n{_encode_node(enterprise)}'
+    for product_listing in listings:
+        for node in _build_nodes(product_listing, seller_info.listing_url(product_listing.sku), seller):
+            yield f",\n{_encode_node(node)}"
+    yield "\n]}\n"
+
+
+def _encode_node(node: dict[str, Any]) -> str:
+    return _ENCODER.encode({name: value for name, value in node.items() if value not in (None, "", [])}).decode()
+
+
+def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str) -> Iterator[dict[str, Any]]:
+    listing, stock = product_listing.listing, _total_stock(product_listing)
+    product, item, offer = listing_url, f"{listing_url}#item", f"{listing_url}#offer"
+    yield {
+        "@id": product,
+        "@type": "dfc-b:SuppliedProduct",
+        "dfc-b:name": listing["title"],
+        "dfc-b:description": listing.get("text"),
+        "dfc-b:hasQuantity": {
+            "@type": "dfc-b:QuantitativeValue",
+            "dfc-b:hasUnit": f"dfc-m:{UNITS.get(listing.get('unit', 'C62'), 'Piece')}",
+            "dfc-b:value": _from_milli(listing.get("pack_milli", 1_000)),
+        },
+        "dfc-b:image": listing.get("picture_urls"),
+        "dfc-b:referencedBy": item,
+    }
+    yield {
+        "@id": item,
+        "@type": "dfc-b:CatalogItem",
+        "dfc-b:references": product,
+        "dfc-b:sku": product_listing.sku,
+        "dfc-b:stockLimitation": stock,
+        "dfc-b:offeredThrough": offer if "price_minor" in listing else None,
+        "dfc-b:managedBy": seller,
+    }
+    if "price_minor" in listing:
+        currency = listing["currency"]
+        price = {
+            "@type": "dfc-b:Price",
+            "dfc-b:value": _normalize_number(Decimal(listing["price_minor"]).scaleb(-currency_exponent(currency))),
+            "dfc-b:hasUnit": CURRENCIES.get(currency, EU_CURRENCY_IRI + currency),
+        }
+        if "tax_bp" in listing:
+            price["dfc-b:VATrate"] = _normalize_number(Decimal(listing["tax_bp"]).scaleb(-2))
+        yield {
+            "@id": offer,
+            "@type": "dfc-b:Offer",
+            "dfc-b:offeredItem": item,
+            "dfc-b:hasPrice": price,
+            "dfc-b:stockLimitation": stock,
+        }
+
+
+def _total_stock(product_listing: ImportedListing) -> Decimal | int | None:
+    """Return the total quantity at all locations: 0 if sold out, None if untracked."""
+    quantities = [level.quantity_milli for level in product_listing.stock if level.quantity_milli is not None]
+    if any(level.available for level in product_listing.stock) or not product_listing.stock:
+        return None
+    return _from_milli(sum(quantities))
+
+
+def _from_milli(milli: int) -> Decimal | int:
+    return _normalize_number(Decimal(milli).scaleb(-3))
+
+
+def _normalize_number(value: Decimal) -> Decimal | int:
+    """Drop trailing zeros, so that 2.000 is written as 2."""
+    return int(value) if value == value.to_integral_value() else value.normalize()

@@ -1,0 +1,102 @@
+"""Exporter for Google Merchant product feeds, following Google's product data specification.
+
+Most price comparison sites and marketplaces accept this format. Listings without a price are omitted because they would
+be rejected.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+
+from coopnode.common.money import format_milli, format_minor
+from coopnode.common.xml import escape_text
+from coopnode.inventory.exporters.models import ExportSeller
+from coopnode.inventory.importers.html_to_text import truncate_utf8
+from coopnode.inventory.importers.models import ImportedListing
+
+MAX_TITLE_CHARS, MAX_DESCRIPTION_CHARS, MAX_ID = 150, 5_000, 50
+"""Google rejects products with longer values."""
+MAX_ADDITIONAL_IMAGES = 10
+NAMESPACE = "http://base.google.com/ns/1.0"
+_MEASURES = {"KGM": "kg", "GRM": "g", "LTR": "l", "MLT": "ml", "MTR": "m", "CMT": "cm", "MTK": "sqm", "C62": "ct"}
+_COLUMNS = (
+    *("id", "title", "description", "link", "image_link", "additional_image_link", "availability", "price", "brand"),
+    *("gtin", "mpn", "identifier_exists", "product_type", "item_group_id", "shipping_weight", "unit_pricing_measure"),
+)
+
+
+def write_tsv(products: Iterable[ImportedListing], seller: ExportSeller) -> Iterator[str]:
+    """Yield the feed as tab-separated values."""
+    yield "\t".join(_COLUMNS) + "\n"
+    for item in _iter_items(products, seller):
+        cells = (
+            ",".join(value.replace(",", "%2C") for value in item.get(name, ()))
+            if name.endswith("_link")
+            else "".join(item.get(name, ()))
+            for name in _COLUMNS
+        )
+        yield "\t".join(_quote_cell(re.sub(r"\s+", " ", cell)) for cell in cells) + "\n"
+
+
+def write_xml(products: Iterable[ImportedListing], seller: ExportSeller) -> Iterator[str]:
+    """Yield the feed as RSS 2.0."""
+    yield (
+        f'<?xml version="1.0" encoding="UTF-8"?>\n<rss version="2.0" xmlns:g="{NAMESPACE}">\n<channel>\n'
+        f"<title>{escape_text(seller.name)}</title>\n<link>{escape_text(seller.url)}</link>\n"
+        f"<description>{escape_text(seller.name)}</description>\n"
+    )
+    for item in _iter_items(products, seller):
+        fields = (f"<g:{name}>{escape_text(value)}</g:{name}>" for name in _COLUMNS for value in item.get(name, ()))
+        yield f"<item>{''.join(fields)}</item>\n"
+    yield "</channel>\n</rss>\n"
+
+
+def _quote_cell(cell: str) -> str:
+    """Quote a cell that contains quotation marks; an unquoted leading one would swallow the following rows."""
+    return '"' + cell.replace('"', '""') + '"' if '"' in cell else cell
+
+
+def _iter_items(products: Iterable[ImportedListing], seller: ExportSeller) -> Iterator[dict[str, tuple[str, ...]]]:
+    """Yield field name -> values for each listing that has a price."""
+    for product in products:
+        if "price_minor" in product.listing:
+            item = _build_item(product, seller)
+            yield {name: values for name, values in item.items() if any(values)}
+
+
+def _build_item(product: ImportedListing, seller: ExportSeller) -> dict[str, tuple[str, ...]]:
+    listing = product.listing
+    image_urls: list[str] = listing.get("picture_urls", [])
+    has_identifier = "gtin" in listing or ("mpn" in listing and "brand" in listing)
+    return {
+        "id": (truncate_utf8(product.sku, MAX_ID),),
+        "title": (_truncate(listing["title"], MAX_TITLE_CHARS),),
+        "description": (_truncate(listing.get("text") or listing["title"], MAX_DESCRIPTION_CHARS),),
+        "link": (listing.get("url") or seller.listing_url(product.sku),),
+        "image_link": tuple(image_urls[:1]),
+        "additional_image_link": tuple(image_urls[1 : 1 + MAX_ADDITIONAL_IMAGES]),
+        "availability": ("in_stock" if is_in_stock(product) else "out_of_stock",),
+        "price": (format_minor(listing["price_minor"], listing["currency"]),),
+        "brand": (listing.get("brand", ""),),
+        "gtin": (listing.get("gtin", ""),),
+        "mpn": (listing.get("mpn", ""),),
+        "identifier_exists": ("" if has_identifier else "no",),
+        "product_type": (" > ".join(listing.get("category", ())),),
+        "item_group_id": (truncate_utf8(listing.get("variant_of", ""), MAX_ID),),
+        "shipping_weight": (f"{listing['weight_g']} g" if listing.get("weight_g") else "",),
+        "unit_pricing_measure": (_format_measure(listing.get("pack_milli"), listing.get("unit", "")),),
+    }
+
+
+def is_in_stock(product: ImportedListing) -> bool:
+    """Return whether the product is available. Products without stock records are."""
+    return not product.stock or any(level.available or level.quantity_milli for level in product.stock)
+
+
+def _format_measure(pack_milli: int | None, unit: str) -> str:
+    return f"{format_milli(pack_milli)} {_MEASURES[unit]}" if pack_milli and unit in _MEASURES else ""
+
+
+def _truncate(text: str, max_chars: int) -> str:
+    return text if len(text) <= max_chars else text[: max_chars - 1].rstrip() + "…"

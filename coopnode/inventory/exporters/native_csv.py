@@ -1,0 +1,123 @@
+"""Lossless exporter for the native CSV format, with one row per listing and location.
+
+Cells that start with one of `=+-@` get a leading apostrophe to prevent formula injection. So that re-importing changes
+nothing, list separators and HTML-like text are escaped, and quantities never have exactly three decimals.
+"""
+
+from __future__ import annotations
+
+import csv
+import html
+import io
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from coopnode.common.money import format_milli, format_minor
+from coopnode.common.text import escape_csv_formula
+from coopnode.inventory.exporters.models import ExportSeller
+from coopnode.inventory.importers.cells import join_list
+from coopnode.inventory.importers.fields import format_unit_code
+from coopnode.inventory.importers.html_to_text import html_to_text, strip_title_markup
+from coopnode.inventory.importers.models import ImportedListing, ImportedStockLevel
+
+ROWS_PER_CHUNK = 500
+BOM = "\ufeff"
+"""Without it, Excel decodes UTF-8 with the system's legacy code page."""
+
+
+def write_catalog(products: Iterable[ImportedListing], _seller: ExportSeller) -> Iterator[str]:
+    """Yield the CSV in chunks of about `ROWS_PER_CHUNK` rows."""
+    yield BOM
+    buffer = io.StringIO()
+    writer = csv.writer(buffer, lineterminator="\r\n")
+    writer.writerow(("sku", *_COLUMN_FORMATTERS, "location", "quantity", "available"))
+    rows = 0
+    for product in products:
+        cells = [
+            escape_csv_formula(product.sku),
+            *(escape_csv_formula(format_cell(product.listing)) for format_cell in _COLUMN_FORMATTERS.values()),
+        ]
+        for stock in product.stock or (ImportedStockLevel(),):
+            writer.writerow((*cells, *_format_stock(stock)))
+            rows += 1
+        if rows >= ROWS_PER_CHUNK:
+            yield buffer.getvalue()
+            buffer.seek(0)
+            buffer.truncate()
+            rows = 0
+    yield buffer.getvalue()
+
+
+def _format_stock(stock: ImportedStockLevel) -> tuple[str, str, str]:
+    quantity = "" if stock.quantity_milli is None else _format_unambiguous(stock.quantity_milli)
+    return escape_csv_formula(stock.location), quantity, _format_bool(stock.available)
+
+
+def _format_unambiguous(milli: int) -> str:
+    """Format thousandths so that the point cannot be read as a thousands separator: 1.234 becomes 1.2340."""
+    text = format_milli(milli)
+    return f"{text}0" if len(text.partition(".")[2]) == 3 else text
+
+
+def _format_description(listing: dict[str, Any]) -> str:
+    text: str = listing.get("text", "")
+    return text if html_to_text(text) == text else html.escape(text, quote=False)
+
+
+def _format_title(listing: dict[str, Any]) -> str:
+    title: str = listing["title"]
+    return title if strip_title_markup(title) == title else html.escape(title, quote=False)
+
+
+def _format_price(listing: dict[str, Any]) -> str:
+    if "price_minor" not in listing:
+        return ""
+    return format_minor(listing["price_minor"], listing["currency"]).partition(" ")[0]
+
+
+def _format_price_tiers(listing: dict[str, Any]) -> str:
+    tiers = listing.get("price_steps", ())
+    return ", ".join(
+        f"{quantity}: {format_minor(minor, listing['currency']).partition(' ')[0]}" for quantity, minor in tiers
+    )
+
+
+def _format_bool(value: bool | None) -> str:
+    return "" if value is None else "yes" if value else "no"
+
+
+def _text_formatter(name: str) -> Callable[[dict[str, Any]], str]:
+    return lambda listing: str(listing.get(name, ""))
+
+
+def _list_formatter(name: str, separator: str, special_chars: str) -> Callable[[dict[str, Any]], str]:
+    return lambda listing: join_list(listing.get(name, ()), separator, special_chars)
+
+
+_COLUMN_FORMATTERS: dict[str, Callable[[dict[str, Any]], str]] = {
+    "title": _format_title,
+    "price": _format_price,
+    "currency": _text_formatter("currency"),
+    "price_steps": _format_price_tiers,
+    "unit": lambda listing: format_unit_code(listing["unit"]) if "unit" in listing else "",
+    "pack": lambda listing: _format_unambiguous(listing["pack_milli"]) if "pack_milli" in listing else "",
+    "brand": _text_formatter("brand"),
+    "gtin": _text_formatter("gtin"),
+    "mpn": _text_formatter("mpn"),
+    "category": _list_formatter("category", " > ", ">"),
+    "tags": _list_formatter("tags", ", ", ",;|"),
+    "attributes": lambda listing: "\n".join(
+        f"{join_list([name], '', ':')}: {value}" for name, value in listing.get("attributes", {}).items()
+    ),
+    "tax_percent": lambda listing: format_milli(listing["tax_bp"] * 10) if "tax_bp" in listing else "",
+    "tax_included": lambda listing: _format_bool(listing.get("tax_included")),
+    "weight_g": _text_formatter("weight_g"),
+    "minimum": _text_formatter("minimum"),
+    "language": _text_formatter("language"),
+    "url": _text_formatter("url"),
+    "picture_urls": _list_formatter("picture_urls", ", ", ",|"),
+    "picture_hashes": lambda listing: ", ".join(digest.hex() for digest in listing.get("pictures", ())),
+    "variant_of": _text_formatter("variant_of"),
+    "text": _format_description,
+}
+"""Column -> formatter. Long texts come last so that the other columns stay visible."""

@@ -1,0 +1,97 @@
+"""Export a snapshot of the member's inventory, including unpublished changes, to a file."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from coopnode.common.errors import NodeError
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+
+if TYPE_CHECKING:
+    from coopnode.inventory.exporters.registry import ExportSeller
+    from coopnode.inventory.importers.reader import ImportedListing
+
+
+@operation("stock.export", reads=True)
+def export_inventory(
+    tx: Transaction, context: NodeContext, *, file: str, form: str = "auto"
+) -> tuple[Json, PostCommit]:
+    """Write all own listings to a file, replacing it atomically."""
+    from coopnode.inventory.exporters import registry  # imported lazily to keep startup fast
+
+    target = Path(file)
+    export_format = registry.select_export_format(form, target)
+    listings = InventorySnapshot(tx, context)
+    partial_file = target.with_name(f".{target.name}.part")
+    try:
+        try:
+            with partial_file.open("w", encoding="utf-8", newline="") as stream:
+                stream.writelines(export_format.write(listings, get_seller_info(tx, context)))
+            partial_file.replace(target)
+        finally:
+            partial_file.unlink(missing_ok=True)
+    except OSError as error:
+        raise NodeError(f"{target} cannot be written: {error.strerror}. Name a file in a folder of yours.") from error
+    return {"file": str(target), "format": export_format.name, "articles": len(listings)}, PostCommit()
+
+
+class InventorySnapshot:
+    """The member's listings in SKU order, held encoded and decoded during iteration."""
+
+    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        stream = StreamId(context.member_id, STREAM_PUBLIC)
+        self._records: dict[str, dict[bytes, bytes]] = {}
+        for collection in (LISTING, STOCK):
+            rows = dict(tx.catalogs.iter_records(stream, collection))
+            for key, value in tx.pending_edits.get_collection_edits(collection).items():
+                if value is None:
+                    rows.pop(key, None)
+                else:
+                    rows[key] = value
+            self._records[collection] = dict(sorted(rows.items()))
+
+    def __len__(self) -> int:
+        return len(self._records[LISTING])
+
+    def __iter__(self) -> Iterator[ImportedListing]:
+        """Yield the listings, skipping invalid ones, which buyers do not see either."""
+        from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel
+
+        stocks: dict[str, list[ImportedStockLevel]] = {}
+        for key, value in self._records[STOCK].items():
+            try:
+                fields, (sku, location) = records.decode_record(STOCK, key, value), records.split_stock_key(key)
+            except ProtocolError:
+                continue
+            level = ImportedStockLevel(location, fields.get("quantity_milli"), fields.get("available"))
+            stocks.setdefault(sku, []).append(level)
+        for key, value in self._records[LISTING].items():
+            try:
+                listing = records.decode_record(LISTING, key, value)
+            except ProtocolError:
+                continue
+            sku = key.decode()
+            yield ImportedListing(sku, listing, tuple(stocks.get(sku, ())))
+
+
+def get_seller_info(tx: Transaction, context: NodeContext) -> ExportSeller:
+    """Return the seller's identity and this node's base URL for exports."""
+    from coopnode.inventory.exporters.registry import ExportSeller
+
+    port = context.config.port or tx.meta.get_int("last_port")
+    url = context.config.public_url or f"http://{context.config.host}:{port}"
+    return ExportSeller(context.config.name, context.member_id.hex(), url, context.env.now_ms())
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,229 @@
+"""Compare a feed's draft with the catalog, run the safety checks and publish in one transaction.
+
+A feed changes or removes only the records that it imported. If a file has bad rows, nothing is removed, because those
+rows may be existing listings; a shop API identifies the affected products.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from itertools import chain
+
+from coopnode.common.errors import NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory.feeds.download import FetchResult
+from coopnode.inventory.feeds.models import FeedConfig, MissingProductPolicy
+from coopnode.inventory.feeds.run_log import MAX_LOGGED_DETAILS, FeedRunResult, FeedRunStatus, translatable
+from coopnode.inventory.feeds.safety_checks import FeedImpact, check_impact
+from coopnode.inventory.feeds.validation import get_product_id
+from coopnode.inventory.importers import operations as import_operations
+from coopnode.inventory.importers.pipeline import ImportReport
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+from coopnode.storage.trie.draft_diff import RecordDiff, diff_draft
+
+RemovedKeys = list[tuple[str, bytes]]
+"""(collection, key) of records that are no longer in the source."""
+_PRICE_KEY = b"price_minor"
+"""Occurs in the encoding of every priced listing. Searching for it is faster than decoding."""
+
+
+@dataclass(frozen=True, slots=True)
+class FeedPlan:
+    """What a run would do, including the impact that the seller may have to confirm."""
+
+    run: FeedRunResult
+    impact: FeedImpact
+    removed: RemovedKeys
+
+    @property
+    def can_publish(self) -> bool:
+        """Whether the draft may be published."""
+        return self.run.outcome in (FeedRunStatus.PUBLISHED, FeedRunStatus.UNCHANGED)
+
+
+def plan_feed_run(
+    tx: Transaction,
+    context: NodeContext,
+    feed: FeedConfig,
+    run: FeedRunResult,
+    source: FetchResult,
+    *,
+    accepted: FeedImpact | None,
+    dry_run: bool,
+) -> FeedPlan:
+    """Compare the draft with the published catalog. Read-only, so it can run on a reader thread."""
+    report = source.report
+    is_incremental = source.shop_sync is not None and source.shop_sync.is_incremental
+    removed = [] if feed.missing is MissingProductPolicy.KEEP else _find_removed(tx, feed, source)
+    removed_listings = [key for collection, key in removed if collection == LISTING]
+    removed_skus = set(removed_listings)
+    removed_locations = [
+        key for collection, key in removed if collection == STOCK and _sku_from_key(key) not in removed_skus
+    ]
+    diff, impact = _compare_draft(tx, context, removed_listings, removed_locations)
+    previous_count = tx.feeds.count_owned_records(feed.name, LISTING)
+    # An incremental sync sees only changed prices and quantities, so it can overestimate the impact but never
+    # underestimate it. If it is held, a full sync decides.
+    current_count = previous_count - len(removed_listings) if is_incremental else report.imported
+    impact = replace(impact, before=previous_count, read=current_count, gone=len(removed_listings))
+    summary = diff.as_json()
+    hold_reason = _check_reassigned_skus(tx, feed, source) if is_incremental else _check_bad_rows(report)
+    hold_reason = hold_reason or check_impact(impact, accepted)
+    has_changes = summary["new"] or summary["changed"] or removed_listings
+    warning = (
+        translatable("Some rows cannot be read: mend them in the source. The others are published.")
+        if report.bad
+        else ""
+    )
+    run = replace(
+        run,
+        outcome=FeedRunStatus.DRY_RUN
+        if dry_run
+        else FeedRunStatus.NEEDS_CONFIRMATION
+        if hold_reason
+        else FeedRunStatus.PUBLISHED
+        if has_changes
+        else FeedRunStatus.UNCHANGED,
+        read=report.imported,
+        new=summary["new"],
+        changed=summary["changed"],
+        gone=len(removed_listings),
+        bad=report.bad,
+        skipped=report.skipped,
+        is_part=is_incremental,
+        trouble=hold_reason or warning,
+        bad_rows=report.bad_rows,
+        differences=summary["differences"],
+    )
+    return FeedPlan(run, impact, removed)
+
+
+def apply_feed_plan(
+    tx: Transaction, context: NodeContext, feed: FeedConfig, source: FetchResult, removed: RemovedKeys
+) -> PostCommit:
+    """Publish the draft and apply the feed's policy to the `removed` records."""
+    if tx.feeds.get(feed.name) is None:
+        raise NotFoundError("The feed was removed while it was read: nothing was changed.")
+    tx.feeds.release_records(feed.name, removed)
+    tx.feeds.claim_draft(feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental)
+    tx.feeds.set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
+    tx.pending_edits.add_to_draft(list(_removal_records(context, feed, removed)))
+    _, post_commit = import_operations.finish_import(tx, context)
+    return post_commit
+
+
+def _find_removed(tx: Transaction, feed: FeedConfig, source: FetchResult) -> RemovedKeys:
+    """Return the records that are definitely no longer in the source."""
+    shop = source.shop_sync
+    if shop is None:
+        return [] if source.report.bad else tx.feeds.list_missing_from_draft(feed.name)
+    if not shop.is_complete:
+        return []
+    # A product that cannot be parsed still exists.
+    protected_skus = (
+        tx.feeds.get_keys_for_products(feed.name, {get_product_id(remote_id) for remote_id in shop.errors})
+        if shop.errors
+        else set()
+    )
+    removed = [
+        owned for owned in tx.feeds.list_missing_from_draft(feed.name) if _sku_from_key(owned[1]) not in protected_skus
+    ]
+    if not shop.is_incremental:
+        return removed
+    synced_skus = tx.feeds.get_keys_for_products(feed.name, shop.product_ids)
+    return [entry for entry in removed if _sku_from_key(entry[1]) in synced_skus]
+
+
+def _check_reassigned_skus(tx: Transaction, feed: FeedConfig, source: FetchResult) -> str:
+    """Return a reason if a changed product took the SKU of one that was not synced.
+
+    The reason only triggers a full sync and is never shown.
+    """
+    assert source.shop_sync is not None
+    for sku, remote_id in source.shop_sync.remote_ids.items():
+        origin = tx.feeds.get_origin(sku)
+        if origin is None or origin[0] != feed.name or origin[1] == remote_id:
+            continue
+        if get_product_id(origin[1]) not in source.shop_sync.product_ids:
+            return f"'{sku}' belongs to another product now"
+    return ""
+
+
+def _sku_from_key(key: bytes) -> bytes:
+    """Return the SKU in a listing or stock key."""
+    return key.partition(b"\0")[0]
+
+
+def _check_bad_rows(report: ImportReport) -> str:
+    """Return a reason if most rows are invalid, which suggests that the format has changed."""
+    rows = report.imported + report.bad
+    return translatable(f"{report.bad} of {rows} rows cannot be read.") if report.bad * 2 > rows else ""
+
+
+def _compare_draft(
+    tx: Transaction, context: NodeContext, removed: list[bytes], removed_locations: list[bytes]
+) -> tuple[import_operations.ImportDiff, FeedImpact]:
+    """Compute the preview and the impact in one pass over the draft.
+
+    `removed_locations` are removed stock keys of listings that still exist.
+    """
+    stream = StreamId(context.member_id, STREAM_PUBLIC)
+    diff, priced, cheaper, dearer = import_operations.ImportDiff(MAX_LOGGED_DETAILS), 0, 0, 0
+    for pair in diff_draft(tx, stream, LISTING):
+        diff.add_listing(pair)
+        if pair.published == pair.drafted:
+            priced += pair.drafted is not None and _PRICE_KEY in pair.drafted
+            continue
+        before, after = _decode_price(pair.key, pair.published), _decode_price(pair.key, pair.drafted)
+        if before and after and before[1] == after[1]:
+            priced += 1
+            cheaper += 0 < before[0] >= 10 * after[0]
+            dearer += 0 < 10 * before[0] <= after[0]
+    for key in removed:
+        published = tx.catalogs.get(stream, LISTING, key)
+        if published is not None:
+            diff.add_listing(RecordDiff(b"", key, published, None, is_in_draft=False))
+    stocked = emptied = 0
+    quantities = (
+        RecordDiff(b"", key, tx.catalogs.get(stream, STOCK, key), None, is_in_draft=True) for key in removed_locations
+    )
+    for pair in chain(diff_draft(tx, stream, STOCK), quantities):
+        diff.add_stock(pair)
+        if _has_stock(pair.key, pair.published):
+            stocked += 1
+            emptied += not _has_stock(pair.key, pair.drafted)
+    return diff, FeedImpact(priced=priced, cheaper=cheaper, dearer=dearer, stocked=stocked, emptied=emptied)
+
+
+def _has_stock(key: bytes, value: bytes | None) -> bool:
+    stock = {} if value is None else records.decode_record(STOCK, key, value)
+    return bool(stock.get("quantity_milli") or stock.get("available"))
+
+
+def _decode_price(key: bytes, value: bytes | None) -> tuple[int, str] | None:
+    listing = {} if value is None else records.decode_record(LISTING, key, value)
+    return (listing["price_minor"], listing["currency"]) if "price_minor" in listing else None
+
+
+def _removal_records(
+    context: NodeContext, feed: FeedConfig, removed: RemovedKeys
+) -> Iterator[tuple[str, bytes, bytes | None]]:
+    """Yield the record changes for listings and locations that are no longer in the source."""
+    if feed.missing is MissingProductPolicy.REMOVE:
+        yield from ((collection, key, None) for collection, key in removed)
+        return
+    zero_stock = records.encode_record(
+        STOCK, records.make_stock_key("x"), {"quantity_milli": 0, "said_ms": context.env.now_ms()}
+    )
+    listing_keys = {key for collection, key in removed if collection == LISTING}
+    stock_keys = [key for collection, key in removed if collection == STOCK]
+    # If the listing still exists, delete the location's stock record instead of showing it as zero.
+    yield from ((STOCK, key, zero_stock if _sku_from_key(key) in listing_keys else None) for key in stock_keys)
+    without_stock = listing_keys - {_sku_from_key(key) for key in stock_keys}
+    yield from ((STOCK, records.make_stock_key(key.decode()), zero_stock) for key in sorted(without_stock))

@@ -1,0 +1,157 @@
+"""Fetch a feed's source into a local file, without touching the catalog.
+
+Local files are used in place, URLs are downloaded and shop APIs are saved as NDJSON. The result is imported like any
+other file, so a slow shop blocks nothing else.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Container, Mapping
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from coopnode.common.errors import NodeError
+from coopnode.inventory.exporters import ndjson
+from coopnode.inventory.feeds import file_source, registry
+from coopnode.inventory.feeds.credentials import FeedSecrets, build_auth_headers
+from coopnode.inventory.feeds.http_client import FeedHttpClient
+from coopnode.inventory.feeds.models import LOCAL_KINDS, FeedConfig, FeedKind
+from coopnode.inventory.feeds.requests import FullSyncRequiredError, ProductBatch, with_retries
+from coopnode.inventory.feeds.validation import ProductValidator
+from coopnode.inventory.importers.pipeline import MAX_REPORTED_BAD_ROWS, ImportReport
+
+FULL_SYNC_INTERVAL_MS = 25 * 60 * 60 * 1_000
+"""A daily full sync detects silent deletions.
+
+The interval is an hour longer than `STOCK_REFRESH_MS`, so that each full sync refreshes all quantities.
+"""
+
+
+class FileStillChangingError(NodeError):
+    """The file changed while it was being read."""
+
+
+@dataclass(frozen=True, slots=True)
+class FetchResult:
+    """A fetched source, ready to import. `report` counts the products dropped while fetching."""
+
+    file: Path
+    format_name: str
+    report: ImportReport
+    checkpoint: str = ""
+    """Identifies this version of the source; empty if the source provides nothing suitable."""
+    shop_sync: ShopSyncInfo | None = None
+    """Details of a shop API sync, or None for files."""
+
+
+@dataclass(frozen=True, slots=True)
+class ShopSyncInfo:
+    """What a sync read from a shop's API."""
+
+    remote_ids: Mapping[str, str]
+    """SKU -> the shop's ID."""
+    product_ids: Container[str]
+    """The IDs of all products that were returned."""
+    errors: Mapping[str, str]
+    """Remote ID -> why it could not be parsed."""
+    is_complete: bool
+    """False if pagination may have missed products."""
+    is_incremental: bool
+    """Whether only changes were read."""
+
+
+@dataclass(frozen=True, slots=True)
+class FeedCheckpoint:
+    """Incremental sync state, kept until the next full sync. Field names are persisted as JSON keys."""
+
+    shop: str
+    """The connector's cursor."""
+    whole_ms: int
+    """The time of the last full sync."""
+    bad: Mapping[str, str]
+
+    def to_text(self) -> str:
+        """Serialize the checkpoint, or return "" if the next run must be a full sync."""
+        return json.dumps(asdict(self)) if self.shop and len(self.bad) <= MAX_REPORTED_BAD_ROWS else ""
+
+
+async def fetch_source(
+    client: FeedHttpClient,
+    config: FeedConfig,
+    secrets: FeedSecrets,
+    last_checkpoint: str,
+    directory: Path,
+    now_ms: int,
+    currency: str,
+) -> FetchResult | None:
+    """Fetch the source, downloading into `directory` if needed. Return None if it is unchanged.
+
+    `currency` is the default for shops that report none. Raises NodeError.
+    """
+    if config.kind in LOCAL_KINDS:
+        return FetchResult(
+            file_source.find_source_file(config), config.form, ImportReport(), file_source.get_fingerprint(config)
+        )
+    if config.kind is FeedKind.URL:
+        file = directory / file_source.get_download_name(config.address)
+        url = f"{config.address}?{secrets.query}" if secrets.query else config.address
+        steps = file_source.download_file(url, last_checkpoint, file, build_auth_headers(secrets.credentials))
+        new_checkpoint = await client.run_connector(
+            with_retries(steps, now_ms), ignore_batch, allow_private=config.near
+        )
+        return FetchResult(file, config.form, ImportReport(), new_checkpoint) if file.exists() else None
+    checkpoint = FeedCheckpoint(**json.loads(last_checkpoint)) if last_checkpoint.startswith("{") else None
+    if checkpoint is not None and now_ms - checkpoint.whole_ms < FULL_SYNC_INTERVAL_MS:
+        with suppress(FullSyncRequiredError):
+            return await _sync_shop(client, config, secrets, checkpoint, directory, now_ms, currency)
+    return await _sync_shop(client, config, secrets, None, directory, now_ms, currency)
+
+
+async def _sync_shop(
+    client: FeedHttpClient,
+    config: FeedConfig,
+    secrets: FeedSecrets,
+    checkpoint: FeedCheckpoint | None,
+    directory: Path,
+    now_ms: int,
+    currency: str,
+) -> FetchResult:
+    """Read a shop, incrementally if a checkpoint is given. Raises FullSyncRequiredError."""
+    file, report = directory / "shop.ndjson", ImportReport()
+    validator = ProductValidator(report, {} if checkpoint is None else checkpoint.bad)
+
+    async def save_batch(batch: ProductBatch) -> None:
+        text = "".join(ndjson.write_catalog(validator.validate_batch(batch), None))
+        await asyncio.to_thread(_append, file, text)
+        client.check_file_size(file)
+
+    file.write_bytes(b"")
+    steps = registry.create_connector(config, secrets.credentials).fetch_listings(
+        currency, "" if checkpoint is None else checkpoint.shop
+    )
+    cursor = await client.run_connector(with_retries(steps, now_ms), save_batch, allow_private=config.near)
+    validator.finish()
+    full_sync_ms = now_ms if checkpoint is None else checkpoint.whole_ms
+    new_checkpoint = FeedCheckpoint(cursor if validator.is_complete else "", full_sync_ms, validator.errors)
+    sync_info = ShopSyncInfo(
+        validator.remote_ids, validator.product_ids, validator.errors, validator.is_complete, checkpoint is not None
+    )
+    return FetchResult(file, "ndjson", report, new_checkpoint.to_text(), sync_info)
+
+
+def check_unchanged(config: FeedConfig, fetched: FetchResult) -> None:
+    """Raise FileStillChangingError if a local file changed while it was read."""
+    if config.kind in LOCAL_KINDS and file_source.get_fingerprint(config) != fetched.checkpoint:
+        raise FileStillChangingError("The file has changed while it was read. Try again when it is whole.")
+
+
+async def ignore_batch(_: ProductBatch) -> None:
+    """Discard a batch. The callback for connectors that yield no products."""
+
+
+def _append(file: Path, text: str) -> None:
+    with file.open("a", encoding="utf-8") as stream:
+        stream.write(text)

@@ -1,0 +1,146 @@
+"""Feed configuration and its validation. Credentials are stored separately."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import asdict, dataclass
+from enum import StrEnum
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from coopnode.common.errors import InvalidInputError
+
+MINUTE_S = 60
+MAX_INTERVAL_S = 30 * 24 * 60 * MINUTE_S
+_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,39}")
+
+
+class FeedKind(StrEnum):
+    """The type of a feed's source."""
+
+    FILE = "file"
+    FOLDER = "folder"
+    """Reads the newest file in a directory, such as a POS system's nightly export."""
+    URL = "url"
+    WOOCOMMERCE = "woocommerce"
+    SHOPIFY = "shopify"
+    ODOO = "odoo"
+
+
+LOCAL_KINDS = frozenset({FeedKind.FILE, FeedKind.FOLDER})
+FILE_KINDS = LOCAL_KINDS | {FeedKind.URL}
+"""Kinds that provide a file and do not support sales write-back."""
+DEFAULT_INTERVAL_S = dict.fromkeys(LOCAL_KINDS, 5) | dict.fromkeys(set(FeedKind) - LOCAL_KINDS, 15 * MINUTE_S)
+MIN_INTERVAL_S = dict.fromkeys(LOCAL_KINDS, 1) | dict.fromkeys(set(FeedKind) - LOCAL_KINDS, MINUTE_S)
+"""Polling a local file is cheap; polling a shop is not."""
+
+
+class MissingProductPolicy(StrEnum):
+    """What to do with a listing that has disappeared from the source."""
+
+    REMOVE = "remove"
+    SOLD_OUT = "sold-out"
+    KEEP = "keep"
+
+
+@dataclass(frozen=True, slots=True)
+class FeedConfig:
+    """A feed's settings. `address` contains no secrets. Field names are persisted as JSON keys.
+
+    `every_s` is the polling interval; `form` and `currency` are the import format and default currency.
+    """
+
+    name: str
+    kind: FeedKind
+    address: str
+    every_s: int
+    missing: MissingProductPolicy = MissingProductPolicy.REMOVE
+    form: str = "auto"
+    currency: str = ""
+    """If empty, the node's configured currency."""
+    database: str = ""
+    """The database name, if an Odoo server has several."""
+    near: bool = True
+    """Whether the URL may reach loopback or private addresses. Can only be set on the node's machine."""
+
+    def to_json(self) -> str:
+        """Serialize the settings."""
+        return json.dumps(asdict(self), ensure_ascii=False)
+
+
+def parse_feed_config(text: str) -> FeedConfig:
+    """Parse the output of `FeedConfig.to_json`."""
+    data = json.loads(text)
+    return FeedConfig(**data | {"kind": FeedKind(data["kind"]), "missing": MissingProductPolicy(data["missing"])})
+
+
+def build_feed_config(
+    name: str,
+    address: str,
+    *,
+    kind: str = "",
+    every_s: int | None = None,
+    missing: str = MissingProductPolicy.REMOVE,
+    form: str = "auto",
+    currency: str = "",
+    database: str = "",
+    near: bool = True,
+) -> FeedConfig:
+    """Validate user input and return a feed configuration. Raises InvalidInputError."""
+    if not _NAME.fullmatch(name):
+        raise InvalidInputError(f"'{name[:60]}' cannot be the name of a feed: use up to 40 of a-z, 0-9 and '-'.")
+    feed_kind = _resolve_kind(kind, address)
+    if feed_kind in LOCAL_KINDS and not near:
+        raise InvalidInputError("Files are added on the machine of your node: `coopnode feed add` takes them.")
+    interval_s = DEFAULT_INTERVAL_S[feed_kind] if every_s is None else every_s
+    if not MIN_INTERVAL_S[feed_kind] <= interval_s <= MAX_INTERVAL_S:
+        raise InvalidInputError(
+            f"A feed of this kind is asked every {MIN_INTERVAL_S[feed_kind]} to {MAX_INTERVAL_S} seconds, not "
+            f"{interval_s}."
+        )
+    if missing not in set(MissingProductPolicy):
+        raise InvalidInputError(
+            f"What becomes of missing articles is one of {', '.join(MissingProductPolicy)}, not '{missing[:40]}'."
+        )
+    if currency and not re.fullmatch("[A-Z]{3}", currency):
+        raise InvalidInputError(f"'{currency[:40]}' is not a currency code such as EUR.")
+    return FeedConfig(
+        name,
+        feed_kind,
+        _validate_address(feed_kind, address),
+        interval_s,
+        MissingProductPolicy(missing),
+        form,
+        currency,
+        database,
+        near,
+    )
+
+
+def _resolve_kind(kind: str, address: str) -> FeedKind:
+    if kind:
+        if kind not in set(FeedKind):
+            raise InvalidInputError(f"'{kind[:40]}' is not a kind of feed. There are: {', '.join(FeedKind)}.")
+        return FeedKind(kind)
+    if address.startswith(("http://", "https://")):
+        return FeedKind.URL
+    return FeedKind.FOLDER if Path(address).is_dir() else FeedKind.FILE
+
+
+def _validate_address(kind: FeedKind, address: str) -> str:
+    if kind in LOCAL_KINDS:
+        path = Path(address)
+        if not path.is_absolute():
+            raise InvalidInputError(f"Write the whole path of {address[:200]}: the node may run in another folder.")
+        return str(path)
+    try:
+        parts = urlsplit(address)
+        is_valid = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        is_valid = False
+    if not is_valid or any(char.isspace() for char in address):
+        raise InvalidInputError("Write the address of the shop or file as a browser shows it: https://shop.example.")
+    if parts.username or parts.password:
+        raise InvalidInputError("Leave name and password out of the address: they are asked for, and kept sealed.")
+    return address if kind is FeedKind.URL else address.rstrip("/")

@@ -1,0 +1,313 @@
+"""Connector for Odoo's External JSON-2 API (`/json/2`, Odoo 19 and later).
+
+The available product fields are discovered at run time, because they depend on the installed apps. Keyset pagination
+ensures that concurrent changes skip nothing.
+
+Reference: Odoo 19, External JSON-2 API; models product.product, account.tax, stock.quant, stock.move.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Generator
+from decimal import Decimal, InvalidOperation
+from http import HTTPStatus
+from typing import Any
+
+from coopnode.common.errors import ParseError
+from coopnode.common.money import parse_price
+from coopnode.common.schemas import Json
+from coopnode.inventory.feeds import checkpoints
+from coopnode.inventory.feeds.checkpoints import SyncCursor
+from coopnode.inventory.feeds.models import FeedConfig
+from coopnode.inventory.feeds.requests import (
+    ConnectorStep,
+    ConnectorSteps,
+    FeedRequest,
+    FeedResponse,
+    FeedSourceError,
+    FullSyncRequiredError,
+    ProductBatch,
+)
+from coopnode.inventory.importers import fields
+from coopnode.inventory.importers.html_to_text import html_to_text
+from coopnode.inventory.importers.models import BadRow, SkippedRow
+from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel, RowResult
+from coopnode.protocol.limits import MAX_QUANTITY_MILLI
+from coopnode.protocol.orders.totals import BP_SCALE
+
+PAGE_SIZE = 500
+_PRODUCT_FIELDS = (
+    *("id", "display_name", "name", "default_code", "barcode", "lst_price", "currency_id", "description_sale"),
+    *("categ_id", "weight", "uom_id", "is_storable", "free_qty", "product_tmpl_id", "website_url", "sale_ok", "active"),
+    "taxes_id",
+)
+_FOR_SALE = (("sale_ok", "=", True), ("active", "=", True))
+_CHANGE_FIELDS = ("create_date", "write_date", "sale_ok", "active")
+_TRACKED_MODELS = ("product.product", "stock.quant", "stock.move")
+"""Models whose `write_date` reflects a change to a product or its stock."""
+_ROOT_CATEGORY = "All / "
+"""Odoo's prefix for every category path."""
+
+
+class OdooConnector:
+    """Connector for one Odoo database, authenticated with a user's API key."""
+
+    def __init__(self, feed: FeedConfig, secrets: dict[str, str]) -> None:
+        self._address = feed.address
+        self._secrets = secrets
+        self._headers = {"Content-Type": "application/json", "User-Agent": "coopnode"}
+        if feed.database:
+            self._headers["X-Odoo-Database"] = feed.database
+        self._currency = feed.currency
+        self._taxes: dict[int, Json] = {}
+
+    def fetch_listings(self, default_currency: str, cursor: str = "") -> ConnectorSteps:
+        """Read all saleable products, or those changed since `cursor`."""
+        available_fields = yield from self._call("product.product", "fields_get", attributes=["type"])
+        if not isinstance(available_fields, dict) or "lst_price" not in available_fields:
+            raise FeedSourceError("The credentials do not allow this: give them the right to read products and stock.")
+        field_names = [name for name in _PRODUCT_FIELDS if name in available_fields]
+        current = yield from self._fetch_cursor(has_stock="free_qty" in available_fields)
+        previous = checkpoints.parse_cursor(cursor)
+        if "taxes_id" in field_names:
+            yield from self._load_taxes()
+        if previous is None:
+            yield from self._fetch_products(field_names, default_currency, list(_FOR_SALE))
+        elif current is None:
+            raise FullSyncRequiredError
+        elif not previous.is_unchanged(current):
+            changed = yield from self._fetch_changed_ids(previous, current, has_stock="free_qty" in available_fields)
+            if changed:
+                yield from self._fetch_products(
+                    field_names, default_currency, [("id", "in", changed), ("active", "in", [True, False])]
+                )
+        return "" if current is None else current.to_text()
+
+    def adjust_stock(self, remote_id: str, _location: str, change: int, idempotency_key: str) -> ConnectorSteps:
+        """Adjust a product's stock and return the new quantity, or "" if it is not tracked.
+
+        Odoo records each change as a stock move whose name contains `idempotency_key`, possibly followed by a user
+        name.
+        """
+        product_filter, name = ("product_id", "=", int(remote_id)), f"coopnode {idempotency_key}"
+        domain = [product_filter, ("location_id.usage", "=", "internal"), ("lot_id", "=", False)]
+        quants: list[Json] = yield from self._call(
+            "stock.quant", "search_read", domain=domain, fields=["id", "quantity"], order="quantity desc", limit=1
+        )
+        if not quants:
+            return ""
+        quantity = Decimal(str(quants[0]["quantity"]))
+        if (
+            yield from self._call(
+                "stock.move", "search_count", domain=[product_filter, ("inventory_name", "like", name)]
+            )
+        ):
+            return _format_decimal(quantity)  # already applied; the response was lost
+        quantity += change
+        yield from self._call(
+            "stock.quant",
+            "write",
+            once=True,
+            ids=[quants[0]["id"]],
+            vals={"inventory_quantity_auto_apply": float(quantity)},
+            # Without inventory mode, Odoo accepts the value but ignores it.
+            context={"inventory_mode": True, "inventory_name": name},
+        )
+        return _format_decimal(quantity)
+
+    def _load_taxes(self) -> Generator[ConnectorStep, FeedResponse | None, None]:
+        """Load the sales taxes, if the credentials may read them."""
+        response = yield from self._request(
+            "account.tax",
+            "search_read",
+            domain=[("type_tax_use", "=", "sale")],
+            fields=["amount", "amount_type", "price_include"],
+            order="id",
+            limit=PAGE_SIZE,
+            may_fail=True,
+        )
+        self._taxes = {record["id"]: record for record in response.json()} if response.status == HTTPStatus.OK else {}
+
+    def _fetch_cursor(self, *, has_stock: bool) -> Generator[ConnectorStep, FeedResponse | None, SyncCursor | None]:
+        """Return the time of the latest product or stock change, or None if the credentials may not read it.
+
+        A stock change updates the dates of quants and moves, not that of the product.
+        """
+        newest_s, response = 0, FeedResponse(200)
+        for model in _TRACKED_MODELS if has_stock else _TRACKED_MODELS[:1]:
+            response = yield from self._request(
+                model, "search_read", domain=[], fields=["write_date"], order="write_date desc", limit=1, may_fail=True
+            )
+            if response.status != HTTPStatus.OK:
+                return None
+            newest_s = max(
+                [
+                    newest_s,
+                    *(checkpoints.parse_timestamp_s(record.get("write_date") or "") for record in response.json()),
+                ]
+            )
+        count = yield from self._call("product.product", "search_count", domain=list(_FOR_SALE))
+        return checkpoints.build_cursor(newest_s, int(count), response)
+
+    def _fetch_changed_ids(
+        self, previous: SyncCursor, current: SyncCursor, *, has_stock: bool
+    ) -> Generator[ConnectorStep, FeedResponse | None, list[int]]:
+        """Return the IDs of the products whose data or stock changed since `previous`."""
+        changed_filter = ("write_date", ">", checkpoints.format_timestamp(previous.from_s, " "))
+        include_archived = ("active", "in", [True, False])
+        products: list[Json] = yield from self._fetch_all(
+            "product.product", [*_CHANGE_FIELDS], [changed_filter, include_archived]
+        )
+        product_ids = {int(record["id"]) for record in products}
+        for model in _TRACKED_MODELS[1:] if has_stock else ():
+            for record in (yield from self._fetch_all(model, ["product_id"], [changed_filter])):
+                product_ids.add(int(record["product_id"][0]))
+        # Products taken off sale lower the count without having been deleted.
+        recent = [
+            record for record in products if checkpoints.parse_timestamp_s(record["write_date"]) > previous.newest_s
+        ]
+        added = sum(
+            checkpoints.parse_timestamp_s(record["create_date"]) > previous.newest_s
+            for record in recent
+            if record["sale_ok"]
+        )
+        withdrawn = sum(not (record["sale_ok"] and record["active"]) for record in recent)
+        if previous.has_deletions(current, added - withdrawn):
+            raise FullSyncRequiredError
+        return sorted(product_ids)
+
+    def _fetch_products(
+        self, field_names: list[str], default_currency: str, domain: list[tuple[str, str, Any]]
+    ) -> Generator[ConnectorStep, FeedResponse | None, None]:
+        """Yield the matching products page by page."""
+        last_id = 0
+        while True:
+            products: list[Json] = yield from self._call(
+                "product.product",
+                "search_read",
+                domain=[*domain, ("id", ">", last_id)],
+                fields=field_names,
+                limit=PAGE_SIZE,
+                order="id",
+            )
+            yield ProductBatch(
+                {str(record["id"]): self._parse_product(record, default_currency) for record in products}
+            )
+            if len(products) < PAGE_SIZE:
+                return
+            last_id = products[-1]["id"]
+
+    def _fetch_all(
+        self, model: str, names: list[str], domain: list[tuple[str, str, Any]]
+    ) -> Generator[ConnectorStep, FeedResponse | None, list[Json]]:
+        """Return all matching records."""
+        results: list[Json] = []
+        last_id = 0
+        while True:
+            page: list[Json] = yield from self._call(
+                model, "search_read", domain=[*domain, ("id", ">", last_id)], fields=names, limit=PAGE_SIZE, order="id"
+            )
+            results += page
+            if len(page) < PAGE_SIZE:
+                return results
+            last_id = page[-1]["id"]
+
+    def _call(self, model: str, method: str, **arguments: Any) -> Generator[ConnectorStep, FeedResponse | None, Any]:
+        """Call a model method and return its decoded result."""
+        return (yield from self._request(model, method, **arguments)).json()
+
+    def _request(
+        self, model: str, method: str, *, may_fail: bool = False, once: bool = False, **arguments: Any
+    ) -> Generator[ConnectorStep, FeedResponse | None, FeedResponse]:
+        response = yield FeedRequest(
+            f"{self._address}/json/2/{model}/{method}",
+            "POST",
+            self._headers,
+            secrets=self._secrets,
+            body=json.dumps(arguments).encode(),
+            may_fail=may_fail,
+            no_retry=once,
+        )
+        assert response is not None
+        return response
+
+    def _parse_product(self, record: Json, default_currency: str) -> RowResult:
+        product_id = record["id"]
+        if not (record.get("sale_ok", True) and record.get("active", True)):
+            return SkippedRow(product_id, "not for sale")
+        try:
+            title = fields.parse_title(
+                _get_text(record, "display_name").removeprefix(f"[{_get_text(record, 'default_code')}] ")
+            )
+            listing = self._parse_fields(record, title, default_currency)
+        except ParseError as error:
+            return BadRow(product_id, str(error))
+        if not listing.get("price_minor") and not _get_text(record, "default_code"):
+            return SkippedRow(product_id, "has neither price nor number: a product that nobody has finished")
+        return ImportedListing(
+            _get_text(record, "default_code") or f"odoo-{product_id}", listing, _parse_stock(record), product_id
+        )
+
+    def _parse_fields(self, record: Json, title: str, default_currency: str) -> Json:
+        currency = self._currency or _get_related_name(record, "currency_id") or default_currency
+        values = {
+            "title": title,
+            "text": html_to_text(_get_text(record, "description_sale")),
+            "category": fields.parse_category_path(
+                _get_related_name(record, "categ_id").removeprefix(_ROOT_CATEGORY).replace(" / ", " > ")
+            ),
+            "weight_g": round(float(record.get("weight") or 0) * 1_000),
+        }
+        listing = {name: value for name, value in values.items() if value}
+        # Prices arrive as floats that Odoo has rounded to the currency's decimals.
+        listing |= {
+            "price_minor": parse_price(_format_decimal(record["lst_price"]), currency, decimal="."),
+            "currency": currency,
+        }
+        listing |= _parse_tax([self._taxes[tax_id] for tax_id in record.get("taxes_id") or () if tax_id in self._taxes])
+        unit = _get_related_name(record, "uom_id")
+        if unit:
+            try:
+                listing["unit"] = fields.parse_unit_code(unit)
+            except ParseError:
+                listing["attributes"] = {"Unit": unit[:500]}
+        fields.apply_barcode(_get_text(record, "barcode"), listing)
+        return listing
+
+
+def _parse_tax(taxes: list[Json]) -> Json:
+    """Return a product's tax fields. Odoo prices usually exclude tax."""
+    if not taxes:
+        return {}
+    tax_fields: Json = {} if all(tax["price_include"] for tax in taxes) else {"tax_included": False}
+    rate = sum(Decimal(str(tax["amount"])) for tax in taxes) * 100
+    is_percentage = all(tax["amount_type"] == "percent" for tax in taxes)
+    return tax_fields | ({"tax_bp": int(rate)} if is_percentage and rate == int(rate) and 0 <= rate <= BP_SCALE else {})
+
+
+def _get_text(record: Json, name: str) -> str:
+    """Return a text field. Odoo returns false for empty ones."""
+    value = record.get(name)
+    return value.strip() if isinstance(value, str) else ""
+
+
+def _get_related_name(record: Json, name: str) -> str:
+    """Return the name of a related record, given as [id, name]."""
+    value = record.get(name)
+    return str(value[1]).strip() if isinstance(value, list) and len(value) == 2 else ""
+
+
+def _parse_stock(record: Json) -> tuple[ImportedStockLevel, ...]:
+    """Return the unreserved quantity, or "available" if stock is not tracked."""
+    if "free_qty" not in record or record.get("is_storable") is False:
+        return (ImportedStockLevel(available=True),)
+    milli = int(Decimal(_format_decimal(record["free_qty"])).scaleb(3))
+    return (ImportedStockLevel(quantity_milli=min(max(0, milli), MAX_QUANTITY_MILLI)),)
+
+
+def _format_decimal(value: Any) -> str:
+    try:
+        return f"{Decimal(str(value)).normalize():f}"
+    except InvalidOperation as error:
+        raise ParseError(f"'{str(value)[:40]}' is not a number") from error

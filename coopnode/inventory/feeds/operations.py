@@ -1,0 +1,147 @@
+"""Operations to manage feeds. Running a feed is the scheduler's job and needs a running node."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import asdict, replace
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.inventory.exporters.operations import get_seller_info
+from coopnode.inventory.feeds import credentials, models, webhooks
+from coopnode.inventory.feeds.credentials import FeedSecrets
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.storage import Transaction
+from coopnode.storage.tables.feed_sales import FeedSaleRow
+from coopnode.storage.tables.feeds import FeedRow
+
+MAX_FEEDS = 50
+"""Per node."""
+
+
+@operation("feed.add")
+def add_feed(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    name: str,
+    address: str,
+    secret: str = "",
+    replaces: bool = False,
+    **options: Any,
+) -> tuple[Json, PostCommit]:
+    """Add a feed, or with `replaces` update an existing one."""
+    query = ""
+    if address.startswith(("http://", "https://")):
+        address, _, query = address.partition("?")
+    config = models.build_feed_config(name, address, **options)
+    if query and config.kind is not models.FeedKind.URL:
+        raise InvalidInputError("Write the address of the shop or file as a browser shows it: https://shop.example.")
+    existing = tx.feeds.get(name)
+    if existing is not None and not replaces:
+        raise InvalidInputError(
+            f"There is a feed '{name}' already. Choose another name, or change that one with --replace."
+        )
+    if existing is None and len(tx.feeds.list_all()) >= MAX_FEEDS:
+        raise InvalidInputError(f"A node has at most {MAX_FEEDS} feeds.")
+    ciphertext = credentials.encrypt_secrets(context, config, FeedSecrets(secret, query))
+    if (
+        ciphertext is None
+        and existing is not None
+        and _has_same_source(models.parse_feed_config(existing.settings), config)
+    ):
+        ciphertext = existing.secret  # keep the stored credentials if none were entered
+    tx.feeds.save(FeedRow(name, config.to_json(), ciphertext))
+    return _serialize_feed(tx, FeedRow(name, config.to_json(), ciphertext)), PostCommit()
+
+
+@operation("feed.list", reads=True)
+def list_feeds(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """List the feeds and their status."""
+    return {"feeds": [_serialize_feed(tx, row) for row in tx.feeds.list_all()]}, PostCommit()
+
+
+@operation("feed.log", reads=True)
+def show_feed_log(tx: Transaction, context: NodeContext, *, name: str, limit: int = 20) -> tuple[Json, PostCommit]:
+    """Return a feed with its recent runs and sales write-backs, newest first."""
+    row = _require_feed(tx, name)
+    sales = [_serialize_sale(sale) for sale in tx.feed_sales.list_recent(name, limit)]
+    runs = [json.loads(entry) for entry in tx.feeds.list_runs(name, limit)]
+    return {**_serialize_feed(tx, row), "runs": runs, "sales": sales}, PostCommit()
+
+
+@operation("feed.push", reads=True)
+def show_feed_webhook(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
+    """Return a feed's webhook URL and signing secret."""
+    row = _require_feed(tx, name)
+    config = models.parse_feed_config(row.settings)
+    url = f"{get_seller_info(tx, context).url.rstrip('/')}/push/{webhooks.get_webhook_token(context.keys, config)}"
+    # Shopify signs with its own client secret, which is not shown.
+    secret = (
+        webhooks.get_webhook_secret(context.keys, config, "") if config.kind is models.FeedKind.WOOCOMMERCE else None
+    )
+    return {"name": name, "address": url, "secret": secret}, PostCommit()
+
+
+@operation("feed.pause")
+def pause_feed(tx: Transaction, context: NodeContext, *, name: str, paused: bool = True) -> tuple[Json, PostCommit]:
+    """Pause or resume a feed."""
+    row = replace(_require_feed(tx, name), paused=paused, next_run_ms=0)
+    tx.feeds.save(row)
+    return _serialize_feed(tx, row), PostCommit()
+
+
+@operation("feed.remove")
+def remove_feed(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
+    """Remove a feed. Its listings remain as if they had been added manually."""
+    summary = _serialize_feed(tx, _require_feed(tx, name))
+    tx.feeds.delete(name)
+    return summary, PostCommit()
+
+
+def _serialize_sale(sale: FeedSaleRow) -> Json:
+    """Return a sale's write-back status: `waits`, `told` or `given-up`."""
+    return {
+        "sku": sale.sku,
+        "location": sale.location,
+        "change": sale.quantity_change,
+        "said_ms": sale.sold_at_ms,
+        "stands": sale.status,
+        "left": sale.remaining_stock or None,
+        "trouble": sale.last_error,
+    }
+
+
+def _require_feed(tx: Transaction, name: str) -> FeedRow:
+    row = tx.feeds.get(name)
+    if row is None:
+        raise NotFoundError(f"There is no feed '{name}'. `coopnode feed list` shows them.")
+    return row
+
+
+def _has_same_source(before: models.FeedConfig, after: models.FeedConfig) -> bool:
+    return (before.kind, before.address) == (after.kind, after.address)
+
+
+def _serialize_feed(tx: Transaction, row: FeedRow) -> Json:
+    """Return a feed's settings and status, without its credentials."""
+    last_run = next(iter(tx.feeds.list_runs(row.name, 1)), None)
+    config = models.parse_feed_config(row.settings)
+    return {
+        **asdict(config),
+        "has_credentials": row.secret is not None,
+        "paused": row.paused,
+        "asks": row.pending_confirmation is not None,
+        "trouble": row.last_error,
+        "failures": row.failures,
+        "next_ms": row.next_run_ms,
+        "articles": tx.feeds.count_owned_records(row.name, LISTING),
+        "last": None if last_run is None else json.loads(last_run),
+    }
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,36 @@
+"""The shop connector interface and its factory. Connectors are sans-I/O generators."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from coopnode.inventory.feeds import odoo, shopify, woocommerce
+from coopnode.inventory.feeds.credentials import build_auth_headers
+from coopnode.inventory.feeds.models import FeedConfig, FeedKind
+from coopnode.inventory.feeds.requests import ConnectorSteps
+
+
+class ShopConnector(Protocol):
+    """Connector for an external system that manages a member's stock."""
+
+    def fetch_listings(self, default_currency: str, cursor: str = "") -> ConnectorSteps:
+        """Read all listings and return a cursor, or "" if the shop does not support incremental sync.
+
+        Given a `cursor`, read only the changed products, each in full, so that absent variants can be removed. Raises
+        FullSyncRequiredError if that is insufficient, for example after a deletion.
+        """
+
+    def adjust_stock(self, remote_id: str, location: str, change: int, idempotency_key: str) -> ConnectorSteps:
+        """Change a product's stock at `location` by `change` pieces (negative for a sale).
+
+        Each `idempotency_key` is applied once. Returns the new quantity, or "" if stock is not tracked.
+        """
+
+
+def create_connector(feed: FeedConfig, secret: str) -> ShopConnector:
+    """Return the connector for a feed."""
+    if feed.kind is FeedKind.SHOPIFY:
+        return shopify.ShopifyConnector(feed, secret)
+    if feed.kind is FeedKind.ODOO:
+        return odoo.OdooConnector(feed, build_auth_headers(secret))
+    return woocommerce.WooCommerceConnector(feed, secret)

@@ -1,0 +1,171 @@
+"""The sans-I/O protocol between feed connectors and the HTTP client.
+
+A connector is a generator. It yields a `FeedRequest` and receives the `FeedResponse`, yields a `FeedDelay` to wait, and
+yields a `ProductBatch` with results. It returns its cursor. `with_retries` adds retry handling, and `FeedHttpClient`
+performs the I/O.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+from collections.abc import Generator, Mapping
+from dataclasses import dataclass, field
+from email.utils import parsedate_to_datetime
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any, TypeAlias
+
+from coopnode.common.errors import NodeError
+from coopnode.inventory.feeds.run_log import translatable
+from coopnode.inventory.importers.reader import RowResult
+
+log = logging.getLogger(__name__)
+MAX_ATTEMPTS = 6
+INITIAL_BACKOFF_S = 2.0
+MAX_BACKOFF_S = 300.0
+"""If a shop asks for a longer delay, the request waits for the next run."""
+NO_RESPONSE = 0
+"""The pseudo-status for a connection failure or timeout."""
+_RETRYABLE_STATUSES = frozenset({NO_RESPONSE, 408, 425, 429, 500, 502, 503, 504})
+
+_STATUS_MESSAGES = {
+    NO_RESPONSE: translatable("The other side does not answer: is it on, and its address right?"),
+    401: translatable("The other side does not accept the credentials: enter them again."),
+    403: translatable("The credentials do not allow this: give them the right to read products and stock."),
+    404: translatable("There is nothing at this address: check it."),
+    429: translatable("The other side is asked too much: ask it less often."),
+}
+_UNEXPECTED_RESPONSE = translatable(
+    "The other side has answered in a form that is not known here: was it changed or upgraded?"
+)
+
+
+class FeedSourceError(NodeError):
+    """A request to the source failed. The message tells the seller what to do."""
+
+
+class SourceUnavailableError(FeedSourceError):
+    """The source is temporarily unreachable or overloaded."""
+
+
+class FullSyncRequiredError(Exception):
+    """Raised by a connector when an incremental sync is not sufficient."""
+
+
+@dataclass(frozen=True, slots=True)
+class FeedRequest:
+    """An HTTP request. `secrets` are headers sent only to the original origin.
+
+    With `download_path`, the response body is streamed to that file.
+    """
+
+    url: str
+    method: str = "GET"
+    headers: Mapping[str, str] = field(default_factory=dict)
+    secrets: Mapping[str, str] = field(default_factory=dict, repr=False)
+    secret_query: str = field(default="", repr=False)
+    """Query parameters sent only to the original origin."""
+    signs_with: str = field(default="", repr=False)
+    """OAuth 1.0a "key:secret" used to sign the request. The secret is never sent."""
+    body: bytes | None = field(default=None, repr=False)
+    download_path: Path | None = None
+    may_fail: bool = False
+    """Pass error responses to the connector instead of raising."""
+    no_retry: bool = False
+    """Never retry, because the request may have taken effect without a response."""
+
+
+@dataclass(frozen=True, slots=True)
+class FeedResponse:
+    """An HTTP response. Header names are lowercase."""
+
+    status: int
+    headers: Mapping[str, str] = field(default_factory=dict)
+    body: bytes = b""
+
+    def json(self) -> Any:
+        """Decode the body. Raises FeedSourceError if it is not JSON, for example a login page."""
+        try:
+            return json.loads(self.body)
+        except (ValueError, RecursionError) as error:
+            raise FeedSourceError("The shop has answered with something else than data: check its address.") from error
+
+
+@dataclass(frozen=True, slots=True)
+class FeedDelay:
+    """An instruction to wait."""
+
+    seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class ProductBatch:
+    """Intermediate results from a connector."""
+
+    results: Mapping[str, RowResult] = field(default_factory=dict)
+    """Parsed products by remote ID. A variant's ID starts with its product's: "12/34"."""
+    is_complete: bool = True
+    """False if concurrent changes in the shop may have caused products to be missed."""
+    remark: str = ""
+    """A note for the seller's log."""
+
+
+ConnectorStep: TypeAlias = FeedRequest | FeedDelay | ProductBatch
+ConnectorSteps: TypeAlias = Generator[ConnectorStep, FeedResponse | None, str]
+
+
+def with_retries(steps: ConnectorSteps, now_ms: int = 0) -> ConnectorSteps:
+    """Wrap a connector to retry transient failures with backoff. Raises FeedSourceError."""
+    response: FeedResponse | None = None
+    while True:
+        try:
+            step = steps.send(response)
+        except StopIteration as stop:
+            return str(stop.value or "")
+        except (LookupError, TypeError, ValueError, AttributeError, ArithmeticError) as error:
+            # Connectors assume the documented response shape; anything else ends up here.
+            log.debug("an answer of a shop could not be read", exc_info=True)
+            raise FeedSourceError(_UNEXPECTED_RESPONSE) from error
+        response = yield step
+        if not isinstance(step, FeedRequest):
+            continue
+        for attempt in range(1, MAX_ATTEMPTS):
+            assert response is not None
+            if response.status not in _RETRYABLE_STATUSES or step.no_retry:
+                break
+            wait_s = _parse_retry_after_s(response, now_ms)
+            if wait_s > MAX_BACKOFF_S:
+                break
+            yield FeedDelay(max(wait_s, min(INITIAL_BACKOFF_S * 2 ** (attempt - 1), MAX_BACKOFF_S)))
+            response = yield step
+        assert response is not None
+        if not step.may_fail or response.status == NO_RESPONSE:
+            raise_for_status(response)
+
+
+def raise_for_status(response: FeedResponse) -> None:
+    """Raise FeedSourceError with advice for the seller if the response is an error."""
+    if response.status < HTTPStatus.BAD_REQUEST and response.status != NO_RESPONSE:
+        return
+    error_class = SourceUnavailableError if response.status in _RETRYABLE_STATUSES else FeedSourceError
+    if response.status in _STATUS_MESSAGES:
+        raise error_class(_STATUS_MESSAGES[response.status])
+    raise error_class(
+        translatable(f"The other side has refused with status {response.status}: look into its own log, or try later.")
+    )
+
+
+def _parse_retry_after_s(response: FeedResponse, now_ms: int) -> float:
+    """Parse Retry-After as seconds or a date (RFC 9110, 10.2.3)."""
+    value = response.headers.get("retry-after", "").strip()
+    if not value:
+        return 0
+    try:
+        return max(0.0, float(value))
+    except ValueError:
+        pass
+    try:
+        return max(0.0, parsedate_to_datetime(value).timestamp() - now_ms / 1000) if now_ms else 0
+    except ValueError:
+        return 0

@@ -1,0 +1,206 @@
+"""Write sales back to the systems that manage the stock.
+
+Sales are queued in the database and delivered in the background, sequentially for each feed. Delivery is at least once,
+so connectors use the sale's idempotency key to apply each change only once.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import logging
+from collections import defaultdict
+from dataclasses import replace
+from decimal import Decimal
+
+from coopnode.common.errors import NodeError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory.feeds import credentials, models, registry
+from coopnode.inventory.feeds.http_client import FeedHttpClient
+from coopnode.inventory.feeds.models import FILE_KINDS
+from coopnode.inventory.feeds.ports import FeedHost
+from coopnode.inventory.feeds.requests import ProductBatch, SourceUnavailableError, with_retries
+from coopnode.inventory.feeds.run_log import translatable
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import STOCK
+from coopnode.protocol.limits import MAX_QUANTITY_MILLI
+from coopnode.storage import Transaction
+from coopnode.storage.tables.feed_sales import FeedSaleRow, FeedSaleStatus
+
+log = logging.getLogger(__name__)
+INITIAL_BACKOFF_MS = 60_000
+MAX_BACKOFF_MS = 60 * 60_000
+"""Kept short, because the shop may oversell until it learns of the sale."""
+GIVE_UP_AFTER_MS = 30 * 24 * 60 * 60_000
+
+
+class SalesWriteback:
+    """Delivers a node's queued sales to its feeds' source systems."""
+
+    def __init__(self, host: FeedHost, client: FeedHttpClient) -> None:
+        self._host = host
+        self._client = client
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+        """Delivery tasks by feed name."""
+        self._updated = asyncio.Condition()
+
+    async def poll(self) -> float | None:
+        """Start due deliveries. Return the seconds until the next poll, or None if nothing is queued."""
+        now_ms = self._host.context.env.now_ms()
+        waits_s = []
+        for name, next_ms in (await self._host.read(lambda tx: tx.feed_sales.get_next_attempts())).items():
+            if name in self._tasks:
+                waits_s.append(MAX_BACKOFF_MS / 1_000)  # the running task checks for more before it exits
+            elif next_ms > now_ms:
+                waits_s.append((next_ms - now_ms) / 1_000)
+            else:
+                self._tasks[name] = asyncio.create_task(self._deliver_due(name), name=f"sales {name}")
+                self._tasks[name].add_done_callback(lambda _, name=name: self._tasks.pop(name))  # type: ignore[misc]
+                waits_s.append(INITIAL_BACKOFF_MS / 1_000)
+        return min(waits_s, default=None)
+
+    async def wait_idle(self) -> None:
+        """Wait until no delivery is in progress."""
+        while self._tasks:
+            await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+    def stop(self) -> None:
+        """Cancel all deliveries. Queued sales are resumed at the next start."""
+        for task in self._tasks.values():
+            task.cancel()
+
+    async def wait_for_attempt(self, name: str, timeout_s: float) -> FeedSaleRow | None:
+        """Return a sale after its first delivery attempt or after the timeout."""
+        sale = await self._host.read(lambda tx: tx.feed_sales.get(name))
+        try:
+            async with asyncio.timeout(timeout_s), self._updated:
+                while sale is not None and sale.status is FeedSaleStatus.PENDING and not sale.attempts:
+                    await self._updated.wait()
+                    sale = await self._host.read(lambda tx: tx.feed_sales.get(name))
+        except TimeoutError:
+            pass
+        return sale
+
+    # Delivery
+
+    async def _deliver_due(self, name: str) -> None:
+        """Deliver all due sales of a feed."""
+        while True:
+            now_ms = self._host.context.env.now_ms()
+            sale = await self._host.read(lambda tx, now_ms=now_ms: tx.feed_sales.get_next_due(name, now_ms))  # type: ignore[misc]
+            if sale is None:
+                return
+            try:
+                result = await self._deliver(sale)
+            except SourceUnavailableError as error:
+                # The source is unavailable, so postpone its other sales too.
+                await self._save_result(_schedule_retry(sale, now_ms, str(error)), postpone_others=True)
+                return
+            except NodeError as error:
+                result = _schedule_retry(sale, now_ms, str(error))
+            except Exception:  # one failure must not block the following sales
+                log.exception("telling of the sale %s failed", sale.name)
+                result = _schedule_retry(
+                    sale, now_ms, translatable("This sale could not be told: the node's log says why.")
+                )
+            await self._save_result(result)
+
+    async def _deliver(self, sale: FeedSaleRow) -> FeedSaleRow:
+        """Deliver one sale and return its updated state. Raises NodeError."""
+        context = self._host.context
+        row = await self._host.read(lambda tx: tx.feeds.get(sale.feed))
+        origin = await self._host.read(lambda tx: tx.feeds.get_origin(sale.sku))
+        config = None if row is None else models.parse_feed_config(row.settings)
+        now_ms = context.env.now_ms()
+        if row is None or config is None or config.kind in FILE_KINDS:
+            message = translatable("A file takes nothing back: enter the sale in the program that writes it.")
+            return replace(sale, status=FeedSaleStatus.ABANDONED, settled_ms=now_ms, last_error=message)
+        # A product that was deleted and recreated in the shop has a new ID.
+        remote_id = origin[1] if origin is not None and origin[0] == sale.feed else sale.remote_id
+        connector = registry.create_connector(
+            config, credentials.decrypt_secrets(context, config, row.secret).credentials
+        )
+        remarks: list[str] = []
+
+        async def collect_remark(batch: ProductBatch) -> None:
+            remarks.append(batch.remark)
+
+        steps = with_retries(
+            connector.adjust_stock(remote_id, sale.location, sale.quantity_change, get_idempotency_key(sale.name)),
+            now_ms,
+        )
+        remaining = await self._client.run_connector(steps, collect_remark, allow_private=config.near)
+        return replace(
+            sale,
+            status=FeedSaleStatus.REPORTED,
+            settled_ms=context.env.now_ms(),
+            remaining_stock=remaining,
+            last_error=" ".join(filter(None, remarks)),
+        )
+
+    async def _save_result(self, sale: FeedSaleRow, *, postpone_others: bool = False) -> None:
+        """Save a sale's state and publish the remaining stock. Optionally postpone the feed's other sales."""
+        context = self._host.context
+
+        def write(tx: Transaction) -> tuple[None, PostCommit]:
+            tx.feed_sales.update(sale)
+            if postpone_others:
+                tx.feed_sales.postpone(sale.feed, sale.next_attempt_ms)
+            return None, publish_remaining_stock(tx, context, sale) if sale.remaining_stock else PostCommit()
+
+        await self._host.run_action(write)
+        async with self._updated:
+            self._updated.notify_all()
+
+
+def get_idempotency_key(name: str) -> str:
+    """Derive a sale's idempotency key in UUID format, which all supported systems accept."""
+    digest = hashlib.sha256(f"coopnode sale {name}".encode()).hexdigest()
+    return "-".join((digest[:8], digest[8:12], digest[12:16], digest[16:20], digest[20:32]))
+
+
+def deduct_pending_sales(tx: Transaction, name: str, since_ms: int) -> None:
+    """Deduct from the draft the sales that the source may not have known of at `since_ms`.
+
+    This prevents overselling between a sale and its write-back. If the source did know, stock is understated until the
+    next run.
+    """
+    sold: defaultdict[bytes, int] = defaultdict(int)
+    for sale in tx.feed_sales.list_unreported(name, since_ms):
+        sold[records.make_stock_key(sale.sku, sale.location)] += sale.quantity_change
+    if not sold:
+        return
+    rows: list[tuple[str, bytes, bytes | None]] = []
+    for key, value in tx.pending_edits.get_draft_values(STOCK, sold).items():
+        stock = records.decode_record(STOCK, key, value)
+        if "quantity_milli" in stock:
+            quantity_milli = min(max(0, stock["quantity_milli"] + 1_000 * sold[key]), MAX_QUANTITY_MILLI)
+            rows.append((STOCK, key, records.encode_record(STOCK, key, stock | {"quantity_milli": quantity_milli})))
+    tx.pending_edits.add_to_draft(rows)
+
+
+def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSaleRow) -> PostCommit:
+    """Publish the quantity that the source system reported after a sale."""
+    key = records.make_stock_key(sale.sku, sale.location)
+    milli = min(max(0, int(Decimal(sale.remaining_stock).scaleb(3))), MAX_QUANTITY_MILLI)
+    # Other sales may still be queued.
+    milli = max(0, milli + 1_000 * sum(pending_sale.quantity_change for pending_sale in _find_pending_sales(tx, sale)))
+    value = records.encode_record(STOCK, key, {"quantity_milli": milli, "said_ms": context.env.now_ms()})
+    tx.pending_edits.add([(STOCK, key, value)])
+    return context.publish(tx)
+
+
+def _find_pending_sales(tx: Transaction, sale: FeedSaleRow) -> list[FeedSaleRow]:
+    pending = tx.feed_sales.list_unreported(sale.feed, sale.settled_ms)
+    return [other for other in pending if (other.sku, other.location) == (sale.sku, sale.location)]
+
+
+def _schedule_retry(sale: FeedSaleRow, now_ms: int, message: str) -> FeedSaleRow:
+    """Schedule the next attempt with exponential backoff, or give up if the sale is too old."""
+    if now_ms - sale.sold_at_ms > GIVE_UP_AFTER_MS:
+        return replace(
+            sale, attempts=sale.attempts + 1, status=FeedSaleStatus.ABANDONED, settled_ms=now_ms, last_error=message
+        )
+    wait_ms = min(INITIAL_BACKOFF_MS * 2 ** min(sale.attempts, 10), MAX_BACKOFF_MS)
+    return replace(sale, attempts=sale.attempts + 1, next_attempt_ms=now_ms + wait_ms, last_error=message)

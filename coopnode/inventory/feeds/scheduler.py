@@ -1,0 +1,322 @@
+"""Feed scheduler: runs due feeds and records the results.
+
+Feeds are fetched concurrently and applied one at a time, each published in a single transaction, so a slow shop blocks
+nothing and an interrupted run changes nothing. Failures are retried with exponential backoff and shown in `coopnode
+status`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import logging
+import tempfile
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any
+
+from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory.feeds import credentials, file_source, models
+from coopnode.inventory.feeds.apply import FeedPlan, apply_feed_plan, plan_feed_run
+from coopnode.inventory.feeds.download import FetchResult, FileStillChangingError, check_unchanged, fetch_source
+from coopnode.inventory.feeds.http_client import FeedHttpClient
+from coopnode.inventory.feeds.models import FILE_KINDS, LOCAL_KINDS, FeedConfig
+from coopnode.inventory.feeds.ports import FeedHost
+from coopnode.inventory.feeds.run_log import FeedRunResult, FeedRunStatus, FeedTrigger
+from coopnode.inventory.feeds.safety_checks import FeedImpact
+from coopnode.inventory.feeds.sales_writeback import SalesWriteback, deduct_pending_sales
+from coopnode.inventory.importers import operations as import_operations
+from coopnode.inventory.importers import pipeline as import_pipeline
+from coopnode.inventory.importers import round_trip
+from coopnode.inventory.importers.reader import UnreadableFileError
+from coopnode.storage import Transaction
+from coopnode.storage.tables.feeds import FeedRow
+
+log = logging.getLogger(__name__)
+MAX_POLL_INTERVAL_S = 60.0
+MAX_BACKOFF_S = 6 * 60 * 60
+WEBHOOK_THROTTLE_S = 10
+"""Coalesces bursts, such as one webhook for each product of a bulk edit."""
+
+
+class FeedScheduler:
+    """Schedules and runs the feeds of a running node."""
+
+    def __init__(self, host: FeedHost, client: FeedHttpClient | None = None) -> None:
+        self._host = host
+        # Downloads count toward the disk quota.
+        max_bytes = host.context.config.most_disk_mb * 1_000_000
+        self._client = FeedHttpClient(max_file_bytes=max_bytes, env=host.context.env) if client is None else client
+        self.sales = SalesWriteback(host, self._client)
+        self._feed_locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._apply_lock = asyncio.Lock()
+        self._wake = asyncio.Event()
+        self._runs: dict[str, asyncio.Task[None]] = {}
+        """Background runs in progress."""
+        self._file_polls: dict[str, tuple[int, str]] = {}
+        """Per local feed: the next poll time and the last fingerprint."""
+        self._last_webhook_run_ms: dict[str, int] = {}
+        """When each feed was last run because of a webhook."""
+        self._requested_runs: dict[str, tuple[FeedTrigger, bool]] = {}
+        """Per feed: the trigger of a requested run, and whether it accepts the held changes."""
+
+    # Scheduling
+
+    async def run_forever(self) -> None:
+        """Run due feeds until cancelled."""
+        try:
+            while True:
+                self._wake.clear()
+                try:
+                    wait_s = await self.poll()
+                except Exception:  # a feed error must not stop the node
+                    log.exception("looking after the feeds failed")
+                    wait_s = MAX_POLL_INTERVAL_S
+                try:
+                    async with asyncio.timeout(wait_s):
+                        await self._wake.wait()
+                except TimeoutError:
+                    pass
+        finally:
+            for task in self._runs.values():
+                task.cancel()
+            self.sales.stop()
+            await self.wait_idle()
+            await self._client.close()
+
+    async def wait_idle(self) -> None:
+        """Wait until no run or sales write-back is in progress."""
+        while self._runs:
+            await asyncio.gather(*self._runs.values(), return_exceptions=True)
+        await self.sales.wait_idle()
+
+    def wake(self, name: str = "", trigger: FeedTrigger = FeedTrigger.WEBHOOK, *, accept: bool = False) -> None:
+        """Poll immediately, for example after a feed has changed. With a `name`, also queue a run of that feed."""
+        if name:
+            self._requested_runs[name] = trigger, accept
+        self._wake.set()
+
+    async def poll(self) -> float:
+        """Start due feed runs and sales write-backs. Return the seconds until the next poll."""
+        wait_s = min(MAX_POLL_INTERVAL_S, await self.sales.poll() or MAX_POLL_INTERVAL_S)
+        for row in await self._host.read(lambda tx: tx.feeds.list_all()):
+            if row.name in self._runs:
+                continue  # its completion wakes the scheduler
+            config = models.parse_feed_config(row.settings)
+            wait_s = min(wait_s, config.every_s)
+            now_ms = self._host.context.env.now_ms()
+            request = self._requested_runs.get(row.name)
+            if request is not None and request[0] is FeedTrigger.WEBHOOK:
+                throttle_s = WEBHOOK_THROTTLE_S + (self._last_webhook_run_ms.get(row.name, 0) - now_ms) / 1_000
+                if throttle_s > 0 and not row.paused:
+                    wait_s = min(wait_s, throttle_s)
+                    continue
+                self._last_webhook_run_ms[row.name] = now_ms
+            self._requested_runs.pop(row.name, None)
+            if row.paused and (request is None or request[0] is not FeedTrigger.MANUAL):
+                continue
+            trigger = await self._get_due_trigger(row, config) if request is None else request[0]
+            if trigger is not None:
+                self._start_run(row.name, trigger, accept=request is not None and request[1])
+        return wait_s
+
+    def _start_run(self, name: str, trigger: FeedTrigger, *, accept: bool) -> None:
+        async def run() -> None:
+            try:
+                await self.run(name, trigger, accept=accept)
+            except (FileStillChangingError, import_pipeline.ImportInProgressError):
+                self._requested_runs[name] = trigger, accept  # retry the requested run at the next poll
+            except NodeError as error:
+                log.info("the feed %s could not be read: %s", name, error)
+            except Exception:  # a feed error must not stop the node
+                log.exception("the feed %s failed", name)
+
+        def on_done(_: asyncio.Task[None]) -> None:
+            del self._runs[name]
+            self._wake.set()
+
+        self._runs[name] = asyncio.create_task(run(), name=f"feed {name}")
+        self._runs[name].add_done_callback(on_done)
+
+    async def _get_due_trigger(self, row: FeedRow, config: FeedConfig) -> FeedTrigger | None:
+        now_ms = self._host.context.env.now_ms()
+        if config.kind not in LOCAL_KINDS:
+            return FeedTrigger.SCHEDULE if row.next_run_ms <= now_ms else None
+        next_ms, previous = self._file_polls.get(row.name, (0, ""))
+        if now_ms < max(next_ms, row.next_run_ms):
+            return None
+        fingerprint = await asyncio.to_thread(file_source.get_fingerprint, config)
+        self._file_polls[row.name] = now_ms + config.every_s * 1_000, fingerprint
+        # Unchanged for two polls, so the file is completely written.
+        return (
+            FeedTrigger.FILE_CHANGE if fingerprint not in (row.source_version, "") and fingerprint == previous else None
+        )
+
+    # Sales write-back
+
+    async def queue_sale(self, sku: str, location: str, change: int, *, sale: str) -> bool:
+        """Queue a stock change for the system that a listing came from: -2 for two sold, 2 for two returned.
+
+        Returns False if no feed owns the listing. Delivery is retried in the background; `sale` is the idempotency key.
+        A caller with an open transaction should instead use `tx.sales.add` and then call `wake`.
+        """
+        now_ms = self._host.context.env.now_ms()
+        is_queued = await self._host.write(lambda tx: tx.feed_sales.add(sale, sku, location, change, now_ms))
+        self.wake()
+        return is_queued
+
+    # Running a feed
+
+    async def run(
+        self, name: str, trigger: FeedTrigger, *, dry_run: bool = False, accept: bool = False
+    ) -> FeedRunResult:
+        """Fetch a feed's source, publish the changes and return the log entry. Raises NotFoundError.
+
+        A dry run changes nothing, not even the log. `accept` confirms the changes that the last run held back.
+        """
+        async with self._feed_locks[name]:
+            row = await self._host.read(lambda tx: tx.feeds.get(name))
+            if row is None:
+                raise NotFoundError(f"There is no feed '{name}'. `coopnode feed list` shows them.")
+            accepted = (
+                FeedImpact(**json.loads(row.pending_confirmation)) if accept and row.pending_confirmation else None
+            )
+            started_ms = self._host.context.env.now_ms()
+            run = FeedRunResult(started_ms, trigger)
+            try:
+                run, row = await self._sync(row, run, accepted=accepted, dry_run=dry_run)
+            except (FileStillChangingError, import_pipeline.ImportInProgressError):
+                if trigger is FeedTrigger.MANUAL:
+                    raise
+                return run  # the feed stays due
+            except (NodeError, UnreadableFileError) as error:
+                # Safe to store: these messages never contain the shop's response or URL.
+                run = replace(run, outcome=FeedRunStatus.FAILED, trouble=str(error))
+                if models.parse_feed_config(row.settings).kind not in FILE_KINDS:
+                    row = replace(row, source_version="")  # the shop's state is unknown, so do a full sync next time
+            run = replace(run, took_ms=self._host.context.env.now_ms() - started_ms)
+            if not dry_run:
+                await self._host.write(lambda tx: _record_run(tx, row, run))
+            return run
+
+    async def _sync(
+        self, row: FeedRow, run: FeedRunResult, *, accepted: FeedImpact | None, dry_run: bool
+    ) -> tuple[FeedRunResult, FeedRow]:
+        context, config = self._host.context, models.parse_feed_config(row.settings)
+        secrets, currency = (
+            credentials.decrypt_secrets(context, config, row.secret),
+            config.currency or context.config.currency,
+        )
+        # A manual run reads the source even if it is unchanged.
+        checkpoint = "" if run.cause is FeedTrigger.MANUAL else row.source_version
+        with tempfile.TemporaryDirectory(prefix="coopnode-feed-") as directory:
+            now_ms = context.env.now_ms()
+            fetched = await fetch_source(self._client, config, secrets, checkpoint, Path(directory), now_ms, currency)
+            if fetched is None:  # unchanged, so any pending confirmation still applies
+                return replace(
+                    run, outcome=FeedRunStatus.NEEDS_CONFIRMATION, trouble=row.last_error
+                ) if row.pending_confirmation else run, row
+            async with self._apply_lock:
+                with import_pipeline.acquire_import_lock(context.data_dir):
+                    plan = await self._import_and_apply(
+                        config, run, fetched, currency, accepted=accepted, dry_run=dry_run
+                    )
+        if plan.run.outcome is not FeedRunStatus.NEEDS_CONFIRMATION:
+            return plan.run, replace(row, source_version=fetched.checkpoint, pending_confirmation=None)
+        if plan.run.is_part:  # an incremental sync looks suspicious; verify with a full sync
+            return await self._sync(replace(row, source_version=""), run, accepted=accepted, dry_run=dry_run)
+        new_checkpoint = fetched.checkpoint if fetched.shop_sync is None else ""
+        return plan.run, replace(
+            row, source_version=new_checkpoint, pending_confirmation=json.dumps(asdict(plan.impact))
+        )
+
+    async def _import_and_apply(
+        self,
+        config: FeedConfig,
+        run: FeedRunResult,
+        fetched: FetchResult,
+        currency: str,
+        *,
+        accepted: FeedImpact | None,
+        dry_run: bool,
+    ) -> FeedPlan:
+        """Stage the fetched file as a draft, then publish or discard it."""
+        context, report = self._host.context, fetched.report
+        await self._run_operation(import_operations.begin_import)
+        try:
+            lookup_mapping = await asyncio.to_thread(import_pipeline.load_column_mappings, context.data_dir)
+            rows = await asyncio.to_thread(
+                import_pipeline.read_records,
+                fetched.file,
+                fetched.format_name,
+                currency,
+                report,
+                context.env.now_ms(),
+                lookup_mapping=lookup_mapping,
+            )
+            batches = import_pipeline.batch_records(rows)
+            while batch := await asyncio.to_thread(next, batches, None):
+                await self._run_operation(import_operations.add_import_rows, rows=batch)
+            check_unchanged(config, fetched)
+            export_format = await asyncio.to_thread(
+                import_pipeline.detect_lossy_format, fetched.file, fetched.format_name
+            )
+            if export_format:
+                unchanged = await self._host.read(
+                    lambda tx: round_trip.find_unchanged_records(tx, context, export_format)
+                )
+                await self._host.write(lambda tx: round_trip.keep_published_records(tx, context, unchanged))
+            foreign_count = await self._host.write(lambda tx: tx.feeds.remove_foreign_from_draft(config.name))
+            await self._host.write(lambda tx: deduct_pending_sales(tx, config.name, run.began_ms))
+            plan = await self._host.read(
+                lambda tx: plan_feed_run(tx, context, config, run, fetched, accepted=accepted, dry_run=dry_run)
+            )
+            if plan.can_publish:
+                await self._host.run_action(
+                    lambda tx: (None, apply_feed_plan(tx, context, config, fetched, plan.removed))
+                )
+            else:
+                await self._run_operation(import_operations.begin_import)
+            return replace(plan, run=replace(plan.run, others=foreign_count))
+        except BaseException:
+            await self._run_operation(import_operations.begin_import)
+            raise
+
+    async def _run_operation(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> None:
+        context = self._host.context
+        await self._host.write(lambda tx: operation(tx, context, **arguments)[0])
+
+
+def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
+    """Log a run and schedule the next one."""
+    current = tx.feeds.get(row.name)
+    if current is None:
+        return  # removed during the run
+    config = models.parse_feed_config(row.settings)
+    failures = current.failures + 1 if run.outcome is FeedRunStatus.FAILED else 0
+    wait_s = config.every_s
+    if failures:
+        wait_s = int(min(max(wait_s, models.MINUTE_S) * 2 ** min(failures - 1, 10), MAX_BACKOFF_S))
+    finished_ms = run.began_ms + run.took_ms
+    # Local files have their own polling schedule, but failures still back off.
+    next_ms = finished_ms + wait_s * 1_000 if failures or config.kind not in LOCAL_KINDS else 0
+    last = next(iter(tx.feeds.list_runs(row.name, 1)), "{}")
+    previous = json.loads(last)
+    is_repeat = run.outcome is not FeedRunStatus.PUBLISHED and (previous.get("outcome"), previous.get("trouble")) == (
+        run.outcome,
+        run.trouble,
+    )
+    tx.feeds.save(
+        replace(
+            current,
+            source_version=row.source_version,
+            pending_confirmation=row.pending_confirmation,
+            failures=failures,
+            next_run_ms=next_ms,
+            last_error=run.trouble,
+        )
+    )
+    tx.feeds.add_run(row.name, run.began_ms, run.to_log_entry(), replaces_last=is_repeat)

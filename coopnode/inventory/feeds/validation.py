@@ -1,0 +1,77 @@
+"""Validate and count products from a shop API, as for the rows of a file.
+
+An invalid product is logged and skipped without affecting the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from coopnode.inventory.feeds.requests import ProductBatch
+from coopnode.inventory.importers.pipeline import ImportReport
+from coopnode.inventory.importers.reader import BadRow, ImportedListing
+from coopnode.protocol.errors import ProtocolError
+
+
+class ProductValidator:
+    """Validates the products of one run."""
+
+    def __init__(self, report: ImportReport, previous_errors: Mapping[str, str]) -> None:
+        """Carry over `previous_errors`, which still apply to products that an incremental sync does not return."""
+        self._report = report
+        self._product_by_sku: dict[str, int] = {}
+        self._previous_errors = previous_errors
+        self.remote_ids: dict[str, str] = {}
+        """SKU -> the shop's ID."""
+        self.errors: dict[str, str] = {}
+        """Remote ID -> why the product could not be parsed."""
+        self.product_ids: set[str] = set()
+        """The IDs of all products that the shop returned."""
+        self.is_complete = True
+        self._seen: set[str] = set()
+
+    def validate_batch(self, batch: ProductBatch) -> Iterator[ImportedListing]:
+        """Yield the valid listings and count the others."""
+        self.is_complete = self.is_complete and batch.is_complete
+        for remote_id, result in batch.results.items():
+            self.product_ids.add(get_product_id(remote_id))
+            if remote_id in self._seen:
+                continue  # a duplicate caused by shifting pagination
+            self._seen.add(remote_id)
+            if isinstance(result, BadRow):
+                self._add_error(remote_id, f"product {result.row}: {result.cause}")
+            elif not isinstance(result, ImportedListing):
+                self._report.skipped += 1
+            elif self._validate(result, remote_id):
+                self.remote_ids[result.sku] = remote_id
+                yield result
+
+    def finish(self) -> None:
+        """Count previous errors for products that were not returned in this run."""
+        for remote_id, cause in self._previous_errors.items():
+            if get_product_id(remote_id) not in self.product_ids:
+                self._add_error(remote_id, cause)
+
+    def _validate(self, listing: ImportedListing, remote_id: str) -> bool:
+        first = self._product_by_sku.get(listing.sku)
+        if first is not None:
+            self._add_error(
+                remote_id, f"product {listing.row}: the sku '{listing.sku}' is already that of product {first}"
+            )
+            return False
+        try:
+            listing.encode_records(0)
+        except ProtocolError as error:
+            self._add_error(remote_id, f"product {listing.row}: {error.detail}")
+            return False
+        self._product_by_sku[listing.sku] = listing.row
+        return True
+
+    def _add_error(self, remote_id: str, cause: str) -> None:
+        self._report.add_bad_row(cause)
+        self.errors[remote_id] = cause
+
+
+def get_product_id(remote_id: str) -> str:
+    """Return the product part of a variant's remote ID."""
+    return remote_id.partition("/")[0]

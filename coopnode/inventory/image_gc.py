@@ -1,0 +1,109 @@
+"""Garbage collection of the member's images that have been unreferenced for a month.
+
+Referenced images have their modification time refreshed, so an old time means long unreferenced. The grace period lets
+a database restored from a backup of the last month find all its images. Nothing is collected until the node knows its
+latest published state.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+import re
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import Protocol
+
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import PublisherPhase
+from coopnode.storage import Transaction
+from coopnode.storage.image_store import ImageFile, ImageStore
+
+log = logging.getLogger(__name__)
+
+INITIAL_DELAY_S, INTERVAL_S = 15 * 60.0, 24 * 3_600.0
+DAY_S = 86_400
+TOUCH_AFTER_DAYS = 10
+"""The age at which a referenced image's modification time is refreshed."""
+RETENTION_DAYS = 30 + TOUCH_AFTER_DAYS
+_HASH_PREFIX = b"\xc4\x20"
+"""The encoding prefix of a 32-byte string (protocol/spec/encoding.md)."""
+_HASHES = re.compile(_HASH_PREFIX + rb"(?=(.{32}))", re.S)
+
+
+class ImageGcHost(Protocol):
+    """What the image garbage collector needs from a running node."""
+
+    @property
+    def context(self) -> NodeContext:
+        """The node's context."""
+
+    async def read(self, function: Callable[[Transaction], int]) -> int:
+        """Run `function` in a read snapshot."""
+
+
+async def run_image_gc(host: ImageGcHost) -> None:
+    """Collect images once a day, starting soon after startup. Never returns."""
+    context, wait_s = host.context, INITIAL_DELAY_S
+    image_store = ImageStore(context.data_dir.images)
+    while True:
+        await asyncio.sleep(wait_s)
+        wait_s = INTERVAL_S
+        if (
+            context.publisher.phase is not PublisherPhase.READY
+        ):  # the database may lack records that were already published
+            continue
+        try:
+            deleted_count = await host.read(
+                lambda tx: collect_unused_images(tx, image_store, context.member_id, context.env.now_ms() / 1_000)
+            )
+        except OSError as error:
+            log.warning("the pictures could not be looked through: %s", error.strerror)
+        else:
+            log.info("%d pictures have gone that nothing names any more", deleted_count)
+
+
+def iter_records_with_hashes(tx: Transaction, member_id: bytes) -> Iterator[tuple[str, bytes, bytes]]:
+    """Yield (collection, key, value) of own published, pending and draft records that may reference an image."""
+    for stream_state in tx.catalogs.list_streams():
+        if stream_state.stream.member_id == member_id:
+            for collection in stream_state.local_summaries:
+                for key, value in tx.catalogs.iter_records(stream_state.stream, collection):
+                    if _HASH_PREFIX in value:
+                        yield collection, key, value
+    for collection, key, pending_value in tx.pending_edits.iter_all():
+        if pending_value is not None and _HASH_PREFIX in pending_value:
+            yield collection, key, pending_value
+
+
+def collect_unused_images(tx: Transaction, image_store: ImageStore, member_id: bytes, now_s: float) -> int:
+    """Refresh referenced images, delete expired ones and return how many were deleted."""
+    candidates = {
+        stored_image.path.name: stored_image
+        for stored_image in image_store.iter_own_images()
+        if stored_image.last_used_s < now_s - TOUCH_AFTER_DAYS * DAY_S
+    }
+    if not candidates:
+        return 0
+    for _, _, value in iter_records_with_hashes(tx, member_id):
+        for match in _HASHES.finditer(value):  # any 32-byte value counts; a false match only keeps an extra image
+            image = candidates.pop(match[1].hex(), None)
+            if image is not None:
+                _touch(image, now_s)
+        if not candidates:
+            return 0
+    deleted_count = 0
+    for image in candidates.values():
+        with suppress(FileNotFoundError):
+            if (
+                image.path.stat().st_mtime < now_s - RETENTION_DAYS * DAY_S
+            ):  # check again, in case it was uploaded in the meantime
+                image.path.unlink()
+                deleted_count += 1
+    return deleted_count
+
+
+def _touch(image: ImageFile, now_s: float) -> None:
+    with suppress(FileNotFoundError):
+        os.utime(image.path, (now_s, now_s))

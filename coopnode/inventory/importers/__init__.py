@@ -1,0 +1,1 @@
+"""Reads product files from other systems. The entry points are `reader` and `pipeline`."""

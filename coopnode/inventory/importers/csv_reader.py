@@ -1,0 +1,130 @@
+"""Streaming CSV reader that detects the encoding and delimiter.
+
+The delimiter is the one that splits the first rows most consistently, so commas in prices or descriptions do not
+mislead it.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from itertools import islice
+from pathlib import Path
+
+from coopnode.inventory.importers.encodings import detect_encoding
+from coopnode.inventory.importers.models import BadRow
+from coopnode.inventory.importers.tables import (
+    MAX_HEADER_ROW,
+    HeaderPredicate,
+    RawRow,
+    TableSource,
+    UnreadableFileError,
+    find_header,
+    line_if_different,
+)
+
+DELIMITERS = ",;\t|"
+_CONTROL_BYTES = bytes(byte for byte in range(32) if byte not in b"\t\r\n\f")
+_BLOCK_BYTES = 1 << 20
+_SAMPLE_CHARS = 65_536
+_EXPORT_HINT = "open it in the program it comes from and export or save it as CSV"
+
+
+@dataclass(frozen=True)
+class CsvTable(TableSource):
+    """A CSV file with known encoding, delimiter and header."""
+
+    encoding: str
+    delimiter: str
+
+    def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
+        with self.path.open(encoding=self.encoding, errors="replace", newline="") as file:
+            reader = csv.reader(file, delimiter=self.delimiter)
+            number = 0
+            while True:
+                number, line = number + 1, reader.line_num + 1
+                try:
+                    cells = next(reader)
+                except StopIteration:
+                    return
+                except csv.Error as error:
+                    yield BadRow(
+                        number, _describe_csv_error(error, line, reader.line_num), line_if_different(number, line)
+                    )
+                    continue
+                yield RawRow(number, line, reader.line_num, cells)
+
+
+def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTable:
+    """Detect the encoding, delimiter and header of a CSV file. Raises UnreadableFileError."""
+    encoding = detect_encoding(path, head)
+    control_count = len(head) - len(head.translate(None, _CONTROL_BYTES))
+    if not encoding.startswith("utf-16") and control_count > max(8, len(head) // 20):
+        raise UnreadableFileError(f"{path.name} is not a text file: {_EXPORT_HINT}.")
+    with path.open(encoding=encoding, errors="replace", newline="") as file:
+        sample = file.read(_SAMPLE_CHARS)
+    first_line = next((line for line in sample.splitlines() if line.strip()), "").casefold()
+    has_sep_line = first_line.startswith("sep=") and len(first_line) == 5
+    delimiters = (
+        first_line[4] if has_sep_line else sorted(DELIMITERS, key=partial(_score_delimiter, sample), reverse=True)
+    )
+    fallback: CsvTable | None = None
+    for delimiter in delimiters:
+        rows = _sample_rows(sample, delimiter)
+        header = find_header(
+            [row for row in rows if not (has_sep_line and delimiter.join(row[1]).casefold() == first_line)],
+            is_known_header,
+        )
+        if header is not None:
+            table = CsvTable(path, header, encoding, delimiter)
+            if is_known_header(table.names):  # a recognized header outweighs consistent row widths
+                return table
+            fallback = fallback or table
+        if fallback is None:
+            break
+    if fallback is None:
+        raise UnreadableFileError(f"{path.name} is empty: export it again, with a header row and your articles.")
+    return fallback
+
+
+def count_lines(path: Path) -> int:
+    """Estimate the number of rows below the header. Quoted line breaks count as rows."""
+    lines, last = 0, b""
+    with path.open("rb") as file:
+        while block := file.read(_BLOCK_BYTES):
+            lines += block.count(b"\n") or block.count(b"\r")
+            last = block[-2:]
+    # The last line may have no newline; in UTF-16 a zero byte may follow the newline.
+    ends_with_newline = not last or last.rstrip(b"\0").endswith((b"\n", b"\r"))
+    return max(0, lines - 1 if ends_with_newline else lines)
+
+
+def _sample_rows(sample: str, delimiter: str) -> Iterator[tuple[int, list[str]]]:
+    """Yield (row number, cells) for the first rows, stopping at invalid CSV."""
+    reader = csv.reader(io.StringIO(sample, newline=""), delimiter=delimiter)
+    with suppress(csv.Error):
+        yield from islice(enumerate(reader, 1), MAX_HEADER_ROW)
+
+
+def _score_delimiter(sample: str, delimiter: str) -> tuple[int, int]:
+    """Return how many sample rows have the most common width with `delimiter`, and that width."""
+    if delimiter not in sample:
+        return 0, 0
+    widths = Counter(len(cells) for _, cells in _sample_rows(sample, delimiter) if any(cells))
+    widths.pop(1, None)
+    width, rows = max(widths.items(), key=lambda item: (item[1], item[0]), default=(0, 0))
+    return rows, width
+
+
+def _describe_csv_error(error: csv.Error, first_line: int, last_line: int) -> str:
+    if "field larger" in str(error):
+        return (
+            f"lines {first_line} to {last_line} are one text of more than {csv.field_size_limit()} characters; "
+            "a quotation mark is probably not closed"
+        )
+    return f"is not proper CSV ({error})"

@@ -1,0 +1,104 @@
+"""Detect a file's type (CSV, spreadsheet, XML, JSON or archive) from its content, not its name."""
+
+from __future__ import annotations
+
+import codecs
+from pathlib import Path
+from typing import NoReturn
+
+from coopnode.inventory.importers import archives
+from coopnode.inventory.importers.archives import ArchiveSource
+from coopnode.inventory.importers.csv_reader import count_lines, open_csv
+from coopnode.inventory.importers.formats.ndjson import NdjsonSource
+from coopnode.inventory.importers.html_tables import open_html_table
+from coopnode.inventory.importers.json_reader import JsonSource, open_json
+from coopnode.inventory.importers.spreadsheets import open_sheet
+from coopnode.inventory.importers.tables import HeaderPredicate, TableSource, UnreadableFileError
+from coopnode.inventory.importers.xml_reader import XmlSource, open_xml
+
+ImportSource = TableSource | XmlSource | JsonSource | NdjsonSource | ArchiveSource
+"""Each source has a `path`, and `names` from which the format is detected."""
+
+_HEAD_BYTES = 65_536
+_SPREADSHEET_MAGIC = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+"""ZIP (xlsx, ods) and OLE2 (xls)."""
+_UNSUPPORTED_MAGIC: tuple[tuple[bytes, str], ...] = (
+    (b"%PDF", "is a PDF document, not a list of articles"),
+    (b"SQLite format 3", "is a database, not a list of articles"),
+    (b"7z\xbc\xaf", "is an archive (7z): unpack it first"),
+    (b"Rar!", "is an archive (rar): unpack it first"),
+    (b"\x89PNG", "is a picture, not a list of articles"),
+    (b"\xff\xd8\xff", "is a picture, not a list of articles"),
+)
+_EXPORT_HINT = "open it in the program it comes from and export or save it as CSV"
+
+
+def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: bool = True) -> ImportSource:
+    """Open a file with the reader for its type. Raises UnreadableFileError."""
+    try:
+        if path.is_dir():
+            raise UnreadableFileError(f"{path.name} is a folder: name the file in it.")
+        head = _read_head(path)
+        start = _strip_preamble(head)
+        if not start:
+            raise UnreadableFileError(f"{path.name} is empty: export it again, with a header row and your articles.")
+        for magic, problem in _UNSUPPORTED_MAGIC:
+            if head.startswith(magic):
+                raise UnreadableFileError(f"{path.name} {problem}: {_EXPORT_HINT}.")
+        if head.startswith(archives.GZIP_MAGIC) or (
+            head.startswith(archives.ZIP_MAGIC) and not archives.is_spreadsheet(path)
+        ):
+            return _open_archive(path, head, is_known_header, allow_archive=allow_archive)
+        if head.startswith(_SPREADSHEET_MAGIC):
+            return open_sheet(path, is_known_header)
+        if start.startswith(b"<"):
+            return open_html_table(path, head, is_known_header) or open_xml(path)
+        if start.startswith(b'{"sku"'):
+            return NdjsonSource(path)
+        if start.startswith((b"{", b"[")):
+            return open_json(path)
+        return open_csv(path, head, is_known_header)
+    except FileNotFoundError as error:
+        raise UnreadableFileError(f"There is no file {path}: check its name and folder.") from error
+    except OSError as error:
+        raise UnreadableFileError(f"{path.name} cannot be opened ({error.strerror}): check its permissions.") from error
+
+
+def _open_archive(path: Path, head: bytes, is_known_header: HeaderPredicate, *, allow_archive: bool) -> ImportSource:
+    if not allow_archive:
+        raise UnreadableFileError(f"{path.name} is an archive within an archive: unpack it first.")
+    members = archives.extract_tables(path, head)
+    if not members:
+        raise UnreadableFileError(f"There is no table in {path.name}: export it again.")
+    if len(members) == 1:
+        return open_source(members[0], is_known_header, allow_archive=False)
+    sources = [open_source(member, is_known_header, allow_archive=False) for member in members]
+    tx = tuple(member for member in sources if isinstance(member, TableSource))
+    return ArchiveSource(path, tx) if len(tx) == len(sources) else _reject_multiple_files(path, members)
+
+
+def _reject_multiple_files(path: Path, members: list[Path]) -> NoReturn:
+    names = ", ".join(member.name for member in members)
+    raise UnreadableFileError(f"{path.name} has several files in it ({names}): unpack it, and import the one you need.")
+
+
+def estimate_row_count(path: Path) -> int | None:
+    """Estimate the number of rows in a text file, or return None if that would require parsing it."""
+    head = _read_head(path)
+    if head.startswith((*_SPREADSHEET_MAGIC, archives.GZIP_MAGIC)) or _strip_preamble(head).startswith(
+        (b"<", b"{\n", b"[")
+    ):
+        return None
+    return count_lines(path)
+
+
+def _read_head(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return file.read(_HEAD_BYTES)
+
+
+def _strip_preamble(head: bytes) -> bytes:
+    """Strip the BOM and leading whitespace, in UTF-8 or UTF-16."""
+    for bom in (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
+        head = head.removeprefix(bom)
+    return head.lstrip(b" \t\r\n\0")

@@ -1,0 +1,158 @@
+"""Importer for Google Merchant product feeds (RSS, Atom or tab-separated).
+
+A sale price with an effective date is ignored in favor of the regular price. Feeds usually give availability but no
+quantity.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+from xml.etree.ElementTree import Element
+
+from coopnode.common.errors import ParseError
+from coopnode.common.money import parse_price, parse_quantity
+from coopnode.inventory.importers import fields
+from coopnode.inventory.importers.html_to_text import html_to_text
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, RowResult
+from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.tables import TableRow, TableSource
+from coopnode.inventory.importers.xml_reader import XmlRecord, XmlSource, find_text
+
+REQUIRED_FIELDS = ("id", "title", "price", "availability")
+FeedItemFields = dict[str, list[str]]
+"""Field name (with underscores) -> values."""
+
+_ATTRIBUTES = {
+    "color": "Colour",
+    "size": "Size",
+    "material": "Material",
+    "pattern": "Pattern",
+    "gender": "Gender",
+    "age_group": "Age group",
+    "energy_efficiency_class": "Energy class",
+}
+_PRICE = re.compile(r"(?:([A-Z]{3})\s*)?([^A-Z]+?)\s*([A-Z]{3})?")
+_AVAILABLE_VALUES = frozenset({"in stock", "preorder", "backorder", "available for order", "limited availability"})
+
+
+def matches_format(names: frozenset[str]) -> bool:
+    """Return whether the column or element names match this format."""
+    if not {"item", "entry"}.isdisjoint(names):
+        return not {"g:id", "g:price", "g:availability"}.isdisjoint(names)
+    normalized = {name.replace(" ", "_") for name in names}
+    return {"id", "title", "price"} <= normalized and not {"availability", "image_link"}.isdisjoint(normalized)
+
+
+def read_listings(source: TableSource | XmlSource, currency: str) -> Iterator[RowResult]:
+    """Yield the feed's listings. Prices default to `currency`."""
+    entries = source.iter_rows() if isinstance(source, TableSource) else source.iter_records("item", "entry")
+    for entry in entries:
+        if isinstance(entry, BadRow):
+            yield entry
+            continue
+        try:
+            yield _parse_listing(
+                entry,
+                _fields_from_row(entry) if isinstance(entry, TableRow) else _fields_from_element(entry.element),
+                currency,
+            )
+        except ParseError as error:
+            yield entry.to_bad_row(str(error))
+
+
+def _fields_from_row(row: TableRow) -> FeedItemFields:
+    item = {column.replace(" ", "_"): [cell] for column, cell in row.cells.items() if cell}
+    if "additional_image_link" in item:
+        item["additional_image_link"] = item["additional_image_link"][0].split(",")
+    return item
+
+
+def _fields_from_element(element: Element) -> FeedItemFields:
+    """Collect an item's fields, preferring Google's elements to RSS and Atom ones. Nested groups are dropped."""
+    general: FeedItemFields = {}
+    google: FeedItemFields = {}
+    for child in element:
+        value = find_text(child) or child.get("href", "")
+        if value and not len(child):
+            is_google = child.tag.startswith("g:")
+            (google if is_google else general).setdefault(child.tag.removeprefix("g:"), []).append(value)
+    return general | google
+
+
+def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, currency: str) -> ImportedListing:
+    def first_value(*names: str) -> str:
+        return next((item[name][0] for name in names if name in item), "")
+
+    sku = first_value("id")
+    if not sku:
+        raise ParseError("has no sku (article number)")
+    listing = {
+        "title": fields.parse_title(html_to_text(first_value("title"))),
+        **_parse_pricing(
+            first_value("price") if first_value("sale_price_effective_date") else first_value("sale_price", "price"),
+            currency,
+        ),
+        **fields.drop_empty(
+            {
+                "text": html_to_text(first_value("description", "summary", "content")),
+                "brand": first_value("brand"),
+                "mpn": first_value("mpn"),
+                "category": _parse_category(first_value("product_type"), first_value("google_product_category")),
+                "url": next(iter(fields.filter_urls(item.get("link", ()))), ""),
+                "picture_urls": fields.filter_urls([first_value("image_link"), *item.get("additional_image_link", ())]),
+                "variant_of": first_value("item_group_id"),
+                "weight_g": fields.parse_weight_g(first_value("shipping_weight", "product_weight")),
+                "attributes": _parse_attributes(item, first_value("condition")),
+            }
+        ),
+    }
+    content = fields.parse_measure(re.sub(r"\bct$", "pieces", first_value("unit_pricing_measure")))
+    if content is not None:
+        listing["unit"], listing["pack_milli"] = content
+    fields.apply_barcode(first_value("gtin", "upc", "ean"), listing)
+    return origin.to_listing(
+        sku, listing, _parse_stock(first_value("availability"), first_value("quantity", "sell_on_google_quantity"))
+    )
+
+
+def _parse_pricing(price: str, currency: str) -> dict[str, Any]:
+    """Parse a price such as "15.00 USD"."""
+    if not price:
+        return {}
+    match = _PRICE.fullmatch(price)
+    code = (match[1] or match[3] or currency) if match else currency
+    return {"price_minor": parse_price(price, code, decimal="."), "currency": code}
+
+
+def _parse_category(product_type: str, google_category: str) -> list[str]:
+    """Prefer the shop's own category path. Google's numeric category IDs mean nothing to buyers."""
+    return fields.parse_category_path(product_type) or (
+        [] if google_category.isdigit() else fields.parse_category_path(google_category)
+    )
+
+
+def _parse_attributes(item: FeedItemFields, condition: str) -> dict[str, str]:
+    pairs = [(name, ", ".join(item.get(field, ()))) for field, name in _ATTRIBUTES.items()]
+    if condition.casefold() not in ("", "new"):
+        pairs.append(("Condition", condition))
+    details = (detail.rpartition(":") for detail in item.get("product_detail", ()))
+    return fields.build_attributes([*pairs, *((name.rpartition(":")[2], value) for name, _, value in details)])
+
+
+def _parse_stock(availability: str, quantity: str) -> tuple[ImportedStockLevel, ...]:
+    if quantity:
+        return (ImportedStockLevel(quantity_milli=parse_quantity(quantity, decimal=".")),)
+    status = availability.replace("_", " ").strip().casefold()
+    return (ImportedStockLevel(available=status in _AVAILABLE_VALUES),) if status else ()
+
+
+FORMAT = ImportFormat(
+    "google",
+    "product feed of Google Merchant",
+    REQUIRED_FIELDS,
+    (TableSource, XmlSource),
+    matches_format,
+    read_listings,
+)

@@ -1,0 +1,78 @@
+"""Importer for the native NDJSON format written by `coopnode stock export`.
+
+Each line holds one listing with its fields as published. Invalid values are never corrected; they produce a bad row.
+"""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from coopnode.common.text import parse_json
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel
+from coopnode.inventory.importers.registry import ImportFormat
+
+REQUIRED_FIELDS = ("sku", "listing")
+MAX_LINE_CHARS = 200_000
+"""Several times the size of the largest record."""
+
+
+@dataclass(frozen=True, slots=True)
+class NdjsonSource:
+    """A file with one JSON object per line."""
+
+    path: Path
+    names: frozenset[str] = frozenset(REQUIRED_FIELDS)
+
+
+def matches_format(names: frozenset[str]) -> bool:
+    """Return whether the keys are those of a listing line."""
+    return set(REQUIRED_FIELDS) <= names
+
+
+def read_listings(source: NdjsonSource, _currency: str) -> Iterator[ImportedListing | BadRow]:
+    """Yield a listing for each line."""
+    return _iter_rows(source.path.open(encoding="utf-8", errors="replace"))
+
+
+def _iter_rows(file: Any) -> Iterator[ImportedListing | BadRow]:
+    with file:
+        number = 0
+        while line := file.readline(MAX_LINE_CHARS):
+            number += 1
+            if line.strip():
+                yield _parse_line(number, line)
+
+
+def _parse_line(number: int, line: str) -> ImportedListing | BadRow:
+    try:
+        data = parse_json(line)
+        listing: dict[str, Any] = dict(data["listing"])
+        if "pictures" in listing:
+            listing["pictures"] = [b64decode(encoded, validate=True) for encoded in listing["pictures"]]
+        return ImportedListing(
+            str(data["sku"]), listing, tuple(_parse_stock(**level) for level in data.get("stock", ())), number
+        )
+    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+        return BadRow(
+            number, 'is not an article as JSON: it needs "sku" and "listing", as `coopnode stock export` writes'
+        )
+
+
+def _parse_stock(
+    location: str = "", quantity_milli: int | None = None, available: bool | None = None
+) -> ImportedStockLevel:
+    return ImportedStockLevel(str(location), quantity_milli, available)
+
+
+FORMAT = ImportFormat(
+    "ndjson",
+    "NDJSON as `coopnode stock export` writes it",
+    REQUIRED_FIELDS,
+    NdjsonSource,
+    matches_format,
+    read_listings,
+)

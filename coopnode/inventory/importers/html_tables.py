@@ -1,0 +1,88 @@
+"""Read HTML and SpreadsheetML tables, which many POS systems and older shops export as "Excel" files.
+
+Only row and cell tags are interpreted. The header must be recognized, so that a login page is reported as an error
+instead of being read as a table.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import islice, pairwise
+from pathlib import Path
+
+from coopnode.inventory.importers.encodings import detect_encoding
+from coopnode.inventory.importers.html_to_text import html_to_text
+from coopnode.inventory.importers.models import BadRow
+from coopnode.inventory.importers.tables import (
+    MAX_HEADER_ROW,
+    HeaderPredicate,
+    RawRow,
+    TableSource,
+    UnreadableFileError,
+    find_header,
+)
+
+MAX_BYTES = 64 * 1024 * 1024
+MAX_SKIPPED_CELLS = 1_000
+"""The most cells that an `ss:Index` attribute may skip."""
+MAX_COLUMNS = 16_384
+"""Excel's limit. Without one, every 20 bytes of input could expand to 1000 cells."""
+_SIGNATURE = re.compile(rb"<(?:html|table)\b|urn:schemas-microsoft-com:office:spreadsheet", re.IGNORECASE)
+_SIGNATURE_BYTES = 2_048
+_ROW = re.compile(r"<(?:tr|(?:ss:)?Row)\b[^<>]*>", re.IGNORECASE)
+_CELL = re.compile(r"<(?:t[dh]|(?:ss:)?Cell)\b([^<>]*)>", re.IGNORECASE)
+_END = re.compile(r"</(?:table|tr|t[dh]|(?:ss:)?(?:Row|Cell))\s*>", re.IGNORECASE)
+_CELL_INDEX = re.compile(r"""\bss:Index=["'](\d{1,5})["']""")
+_COLSPAN = re.compile(r"""\bcolspan=["']?(\d{1,3})\b""", re.IGNORECASE)
+
+
+@dataclass(frozen=True)
+class HtmlTable(TableSource):
+    """An HTML or SpreadsheetML table."""
+
+    text: str
+
+    def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
+        for number, cells in _iter_rows(self.text):
+            # Trailing empty cells may be omitted.
+            yield RawRow(number, number, number, cells + [""] * (len(self.columns) - len(cells)))
+
+
+def open_html_table(path: Path, head: bytes, is_known_header: HeaderPredicate) -> HtmlTable | None:
+    """Open an HTML or SpreadsheetML table with a recognized header, or return None."""
+    if not _SIGNATURE.search(head[:_SIGNATURE_BYTES].replace(b"\0", b"")):
+        return None
+    if path.stat().st_size > MAX_BYTES:
+        raise UnreadableFileError(
+            f"{path.name} is too large for a spreadsheet: save it as CSV, which may have any size."
+        )
+    text = path.read_text(detect_encoding(path, head), errors="replace")
+    header = find_header(list(islice(_iter_rows(text), MAX_HEADER_ROW)), is_known_header)
+    if header is None or not is_known_header(frozenset(header.columns)):
+        return None
+    return HtmlTable(path, header, text)
+
+
+def _iter_rows(text: str) -> Iterator[tuple[int, list[str]]]:
+    starts = [match.end() for match in _ROW.finditer(text)]
+    for number, (start, end) in enumerate(pairwise([*starts, len(text)]), 1):
+        yield number, _parse_cells(text[start:end])
+
+
+def _parse_cells(row: str) -> list[str]:
+    """Parse the cells of a row, honoring `ss:Index` and `colspan`."""
+    cells: list[str] = []
+    _before, *parts = _CELL.split(row)
+    for attributes, rest in zip(parts[::2], parts[1::2], strict=True):
+        if len(cells) > MAX_COLUMNS:
+            break
+        index = _CELL_INDEX.search(attributes)
+        if index is not None:
+            cells += [""] * min(int(index[1]) - 1 - len(cells), MAX_SKIPPED_CELLS)
+        cells.append(" ".join(html_to_text(_END.split(rest, maxsplit=1)[0]).split()))
+        colspan = _COLSPAN.search(attributes)
+        if colspan is not None:
+            cells += [""] * (int(colspan[1]) - 1)
+    return cells

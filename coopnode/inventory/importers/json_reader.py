@@ -1,0 +1,40 @@
+"""JSON file reader.
+
+The file is loaded into memory, so its size is limited. Larger catalogs must use CSV or XML.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from coopnode.common.text import parse_json
+from coopnode.inventory.importers.tables import UnreadableFileError
+
+MAX_BYTES = 64 * 1024 * 1024
+
+
+@dataclass(frozen=True, slots=True)
+class JsonSource:
+    """A parsed JSON file. `names` are the top-level keys, used to detect the format."""
+
+    path: Path
+    content: Any
+    names: frozenset[str]
+
+
+def open_json(path: Path) -> JsonSource:
+    """Load the JSON file at `path`. Raises UnreadableFileError."""
+    if path.stat().st_size > MAX_BYTES:
+        raise UnreadableFileError(
+            f"{path.name} is too large for JSON: export it as CSV or XML, which may have any size."
+        )
+    try:
+        content = parse_json(path.read_bytes())
+    except (ValueError, RecursionError) as error:
+        raise UnreadableFileError(f"{path.name} is not proper JSON: export it again.") from error
+    top_level = content if isinstance(content, list) else [content]
+    return JsonSource(
+        path, content, frozenset(key for entry in top_level[:100] if isinstance(entry, dict) for key in entry)
+    )

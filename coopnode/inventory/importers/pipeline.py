@@ -1,0 +1,180 @@
+"""Import pipeline: turn an inventory file into batches of records and a report.
+
+Only one batch is in memory at a time. Nothing is published here.
+"""
+
+from __future__ import annotations
+
+import json
+import tomllib
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from coopnode.common.data_dir import DataDirectory, DirectoryLock, write_durably
+from coopnode.common.errors import InvalidInputError, NodeError
+
+if TYPE_CHECKING:
+    from coopnode.inventory.importers.column_mapping import ColumnMapping, MappingLookup
+    from coopnode.inventory.importers.reader import RowResult
+
+BATCH_RECORDS = 2_000
+BATCH_BYTES = 4 * 1024 * 1024
+MAX_REPORTED_BAD_ROWS = 100
+MAX_SAVED_MAPPINGS = 200
+"""When there are more, the oldest are discarded."""
+SIDECAR_SUFFIX = ".columns.toml"
+"""The suffix of a sidecar file with the column mapping for the file next to it."""
+EncodedRecord = tuple[str, bytes, bytes]
+
+
+@dataclass(slots=True)
+class ImportReport:
+    """Row counts of an import, with messages for the first bad rows."""
+
+    imported: int = 0
+    skipped: int = 0
+    bad: int = 0
+    bad_rows: list[str] = field(default_factory=list)
+
+    def add_bad_row(self, message: str) -> None:
+        """Count a bad row and keep its message, up to the limit."""
+        self.bad += 1
+        if len(self.bad_rows) < MAX_REPORTED_BAD_ROWS:
+            self.bad_rows.append(message)
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the report as JSON."""
+        return {"articles": self.imported, "skipped": self.skipped, "bad": self.bad, "bad_rows": self.bad_rows}
+
+
+def read_records(
+    file: Path,
+    format_name: str,
+    currency: str,
+    report: ImportReport,
+    updated_at_ms: int,
+    on_row: Callable[[], None] = lambda: None,
+    lookup_mapping: MappingLookup = lambda _: None,
+) -> Iterator[EncodedRecord]:
+    """Stream the records of all valid rows, counting every row in `report`.
+
+    `lookup_mapping` comes from `load_column_mappings`. Raises UnreadableFileError immediately, before iteration starts.
+    """
+    from coopnode.inventory.importers.reader import read_listings  # imported lazily to keep startup fast
+
+    results = read_listings(
+        file, format_name=format_name, currency=currency, lookup_mapping=lookup_mapping, updated_at_ms=updated_at_ms
+    )
+    return _iter_valid_records(results, report, updated_at_ms, on_row)
+
+
+def _iter_valid_records(
+    results: Iterator[RowResult], report: ImportReport, updated_at_ms: int, on_row: Callable[[], None]
+) -> Iterator[EncodedRecord]:
+    from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockUpdate
+
+    for result in results:
+        on_row()
+        if isinstance(result, (ImportedListing, ImportedStockUpdate)):
+            report.imported += 1
+            yield from result.encode_records(updated_at_ms)
+        elif isinstance(result, BadRow):
+            report.add_bad_row(str(result))
+        else:
+            report.skipped += 1
+
+
+def detect_lossy_format(file: Path, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
+    """Return the file's format if it could be one of our own lossy exports, otherwise ""."""
+    from coopnode.inventory.importers.reader import detect_format_name
+
+    with file.open("rb") as stream:
+        if stream.read(2) in (b"PK", b"\xd0\xcf"):
+            return ""  # we never export spreadsheets, and opening one is slow
+    name = detect_format_name(file, format_name=format_name, lookup_mapping=lookup_mapping)
+    return name if name in ("google", "dfc", "ubl") else ""
+
+
+def batch_records(records: Iterable[EncodedRecord]) -> Iterator[list[EncodedRecord]]:
+    """Group records into batches limited by count and size."""
+    batch: list[EncodedRecord] = []
+    size = 0
+    for record in records:
+        batch.append(record)
+        size += len(record[1]) + len(record[2])
+        if len(batch) >= BATCH_RECORDS or size >= BATCH_BYTES:
+            yield batch
+            batch, size = [], 0
+    if batch:
+        yield batch
+
+
+class ImportInProgressError(NodeError):
+    """Another import holds the draft."""
+
+
+def acquire_import_lock(data_dir: DataDirectory) -> DirectoryLock:
+    """Take the import lock. A node has a single draft, so imports cannot run concurrently."""
+    try:
+        return DirectoryLock(data_dir.path / "import.lock")
+    except NodeError as error:
+        if isinstance(error.__cause__, BlockingIOError):
+            raise ImportInProgressError(
+                "Another import into this node is under way: wait until it has ended."
+            ) from error
+        raise
+
+
+# Column mappings
+
+
+def load_column_mappings(data_dir: DataDirectory, file: Path | None = None) -> MappingLookup:
+    """Return a lookup of column mappings: the sidecar of `file` first, then saved mappings.
+
+    Raises InvalidInputError if the sidecar is invalid.
+    """
+    sidecar = {} if file is None else _read_sidecar(file.with_name(file.name + SIDECAR_SUFFIX))
+    saved = {frozenset(saved_mapping): saved_mapping for saved_mapping in _read_saved_mappings(data_dir)}
+
+    def lookup(columns: frozenset[str]) -> ColumnMapping | None:
+        return sidecar if sidecar and set(sidecar) <= columns else saved.get(columns)
+
+    return lookup
+
+
+def save_column_mapping(data_dir: DataDirectory, columns: Iterable[str], mapping: ColumnMapping) -> None:
+    """Save a column mapping for future files with the same header."""
+    full_mapping = {column: mapping.get(column, "") for column in columns}
+    others = [
+        saved_mapping for saved_mapping in _read_saved_mappings(data_dir) if saved_mapping.keys() != full_mapping.keys()
+    ]
+    text = json.dumps([*others, full_mapping][-MAX_SAVED_MAPPINGS:], ensure_ascii=False, indent=1)
+    write_durably(data_dir.columns, text.encode())
+
+
+def _read_saved_mappings(data_dir: DataDirectory) -> list[dict[str, str]]:
+    try:
+        entries = json.loads(data_dir.columns.read_bytes())
+        return [{str(column): str(field) for column, field in entry.items()} for entry in entries]
+    except (OSError, ValueError, TypeError, AttributeError):
+        return []  # missing or corrupt: the seller is asked again
+
+
+def _read_sidecar(path: Path) -> Mapping[str, str]:
+    from coopnode.common.errors import ParseError
+    from coopnode.inventory.importers.column_mapping import validate_mapping
+
+    try:
+        data = tomllib.loads(path.read_text("utf-8"))
+    except FileNotFoundError:
+        return {}
+    except (OSError, ValueError, RecursionError) as error:
+        raise InvalidInputError(f"{path.name} cannot be read: {error}.") from error
+    mapping = {" ".join(str(column).split()).casefold(): str(field) for column, field in data.items()}
+    try:
+        validate_mapping(mapping)
+    except ParseError as error:
+        raise InvalidInputError(f"{path.name}: {error}.") from error
+    return mapping

@@ -1,0 +1,88 @@
+"""Convert wholesale pricing (price per 100, volume tiers) to a unit of sale with exact prices.
+
+Prices are never rounded. If a single piece has no exact price in minor units, the unit of sale becomes 10, 100 or 1000
+pieces.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from decimal import Decimal
+from fractions import Fraction
+from math import ceil
+from typing import Any
+
+from coopnode.common.errors import ParseError
+from coopnode.common.money import currency_exponent
+
+_MAX_TIERS = 16
+_PACK_SIZES = (1, 10, 100, 1000)
+_BP_SCALE = 10_000
+_TOLERANCE_MINOR = Fraction(1, 100)
+"""Net prices derived from gross prices have at least two more decimals than the currency."""
+
+
+def build_pricing(
+    prices: Iterable[tuple[Decimal, Decimal]],
+    currency: str,
+    *,
+    basis_quantity: Decimal = Decimal(1),
+    content_quantity: Decimal = Decimal(1),
+    min_quantity: Decimal = Decimal(1),
+) -> dict[str, Any]:
+    """Return a listing's `price_minor`, `currency`, `price_steps`, `pack_milli` and `minimum`, where known.
+
+    `prices` are (minimum order units, amount in major units per `basis_quantity` order units). One order unit holds
+    `content_quantity` of the listing's unit. Raises ParseError.
+    """
+    # For duplicate tiers the first price wins; the others are for other countries.
+    tiers: dict[Decimal, Fraction] = {}
+    for bound, amount in prices:
+        tiers.setdefault(
+            max(bound, Decimal(1)), Fraction(amount.scaleb(currency_exponent(currency))) / Fraction(basis_quantity)
+        )
+    pack_size = _find_pack_size(tiers.values(), basis_quantity)
+    if pack_size is None:
+        places, unit_price = (
+            currency_exponent(currency),
+            float(next(iter(tiers.values()))) / 10 ** currency_exponent(currency),
+        )
+        raise ParseError(f"'{unit_price:g}' has more than {places} decimals, which {currency} does not have")
+    pricing: dict[str, Any] = {}
+    if content_quantity * pack_size != 1:
+        pricing["pack_milli"] = int(content_quantity * pack_size * 1000)
+    if tiers:
+        (lowest, first), *higher_tiers = sorted(tiers.items())
+        pricing |= {"price_minor": int(first * pack_size), "currency": currency}
+        price_tiers = {
+            ceil(bound / pack_size): int(tier_price * pack_size)
+            for bound, tier_price in higher_tiers
+            if bound > pack_size
+        }
+        if price_tiers:
+            pricing["price_steps"] = [[quantity, price_minor] for quantity, price_minor in price_tiers.items()][
+                :_MAX_TIERS
+            ]
+        min_quantity = max(min_quantity, lowest)
+    if min_quantity > pack_size:
+        pricing["minimum"] = ceil(min_quantity / pack_size)
+    return pricing
+
+
+def recover_gross_price(amount: Decimal, currency: str, tax_bp: int) -> int | None:
+    """Return the gross price in minor units from which the net `amount` was derived, or None.
+
+    A shop with tax-inclusive prices writes 2.3364 on an invoice for 2.50 including 7 % tax.
+    """
+    minor = Fraction(amount.scaleb(currency_exponent(currency)))
+    gross = minor * (_BP_SCALE + tax_bp) / _BP_SCALE
+    rounded = round(gross)
+    return rounded if minor.denominator != 1 and abs(gross - rounded) <= _TOLERANCE_MINOR else None
+
+
+def _find_pack_size(prices: Iterable[Fraction], basis_quantity: Decimal) -> int | None:
+    """Return the smallest supported number of order units for which all prices are exact, or None."""
+    unit_prices = list(prices)
+    basis_sizes = [int(basis_quantity)] if basis_quantity == basis_quantity.to_integral_value() else []
+    sizes = sorted({*_PACK_SIZES, *basis_sizes})
+    return next((size for size in sizes if all((price * size).denominator == 1 for price in unit_prices)), None)

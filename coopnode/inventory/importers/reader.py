@@ -1,0 +1,219 @@
+"""Read a seller's inventory file in any supported format.
+
+Each row yields one `ImportedListing`, `ImportedStockUpdate`, `BadRow` or `SkippedRow`; rows that only add an image or
+another location are merged into the preceding listing. Results are validated and ready to publish, but nothing is
+written here. To add a format, write a module and register it in `FORMATS`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from coopnode.inventory.importers.archives import ArchiveSource
+from coopnode.inventory.importers.column_mapping import MappingLookup, apply_mapping, suggest_mapping
+from coopnode.inventory.importers.file_type import ImportSource, estimate_row_count, open_source
+from coopnode.inventory.importers.formats import (
+    bmecat,
+    cii,
+    dfc,
+    google_merchant,
+    native_csv,
+    ndjson,
+    open_food_network,
+    prestashop,
+    shopify,
+    shopify_inventory,
+    ubl,
+    woocommerce,
+)
+from coopnode.inventory.importers.models import (
+    BadRow,
+    ImportedListing,
+    ImportedStockLevel,
+    ImportedStockUpdate,
+    RowResult,
+    SkippedRow,
+    format_row_position,
+)
+from coopnode.inventory.importers.registry import ImportFormat
+from coopnode.inventory.importers.sku_index import CompactIndex
+from coopnode.inventory.importers.tables import TableSource, UnknownColumnsError, UnreadableFileError, format_columns
+from coopnode.protocol.errors import InternalError, ProtocolError
+
+__all__ = [
+    "FORMATS",
+    "BadRow",
+    "ImportFormat",
+    "ImportedListing",
+    "ImportedStockLevel",
+    "ImportedStockUpdate",
+    "RowResult",
+    "SkippedRow",
+    "UnknownColumnsError",
+    "UnreadableFileError",
+    "detect_format_name",
+    "estimate_row_count",
+    "has_vendor_format",
+    "open_table",
+    "read_listings",
+]
+
+# Most specific format first: many headers contain "sku" and "title".
+FORMATS: dict[str, ImportFormat] = {
+    import_format.name: import_format
+    for import_format in (
+        *(shopify.FORMAT, shopify_inventory.FORMAT, woocommerce.FORMAT, prestashop.FORMAT, open_food_network.FORMAT),
+        prestashop.VARIANTS_FORMAT,
+        *(google_merchant.FORMAT, bmecat.FORMAT, ubl.FORMAT, cii.FORMAT, dfc.FORMAT, ndjson.FORMAT),
+        *(native_csv.FORMAT, native_csv.STOCK_ONLY_FORMAT),
+    )
+}
+
+
+def read_listings(
+    path: Path,
+    *,
+    format_name: str = "auto",
+    currency: str = "EUR",
+    lookup_mapping: MappingLookup = lambda _: None,
+    updated_at_ms: int = 0,
+) -> Iterator[RowResult]:
+    """Stream the listings in the file at `path`.
+
+    `format_name` is a key of `FORMATS`, or "auto" to detect it. `currency` is the default for prices without one. A
+    saved column mapping takes precedence over format detection. Records are encoded and cached for `updated_at_ms`.
+
+    Raises UnreadableFileError immediately, before iteration starts.
+    """
+    # An empty file cannot be detected, but is a valid empty catalog if NDJSON is requested explicitly.
+    source = ndjson.NdjsonSource(path) if format_name == ndjson.FORMAT.name else _open_file(path, lookup_mapping)
+    mapping = lookup_mapping(source.names) if format_name == "auto" and isinstance(source, TableSource) else None
+    if mapping is not None and isinstance(source, TableSource):
+        table = apply_mapping(source, mapping)
+        read = native_csv.read_stock_updates if native_csv.is_stock_only(table.names) else native_csv.read_listings
+        return _validate_rows(read(table, currency), updated_at_ms)
+    import_format = _detect_format(source) if format_name == "auto" else _require_format(format_name, source)
+    return _validate_rows(import_format.read(source, currency), updated_at_ms)
+
+
+def detect_format_name(path: Path, *, format_name: str = "auto", lookup_mapping: MappingLookup = lambda _: None) -> str:
+    """Return the name of the format that `read_listings` would use. Raises UnreadableFileError."""
+    if format_name != "auto":
+        return format_name
+    source = _open_file(path, lookup_mapping)
+    return (
+        native_csv.FORMAT.name
+        if isinstance(source, TableSource) and lookup_mapping(source.names)
+        else _detect_format(source).name
+    )
+
+
+def open_table(path: Path, lookup_mapping: MappingLookup = lambda _: None) -> TableSource:
+    """Open a file for column mapping. Raises UnreadableFileError if it is not a table."""
+    source = _open_file(path, lookup_mapping)
+    if not isinstance(source, TableSource):
+        raise UnreadableFileError(f"{path.name} is not a table: there are no columns to choose.")
+    return source
+
+
+def has_vendor_format(table: TableSource) -> bool:
+    """Return whether the table matches a known vendor export and so needs no column mapping."""
+    return any(
+        import_format.matches(table.names)
+        for import_format in _table_formats()
+        if import_format not in (native_csv.FORMAT, native_csv.STOCK_ONLY_FORMAT)
+    )
+
+
+def _open_file(path: Path, lookup_mapping: MappingLookup) -> ImportSource:
+    def is_known_header(columns: frozenset[str]) -> bool:
+        # With the wrong delimiter each row is a single column, which no format has.
+        return lookup_mapping(columns) is not None or (
+            len(columns) > 1 and any(import_format.matches(columns) for import_format in _table_formats())
+        )
+
+    return open_source(path, is_known_header)
+
+
+def _table_formats() -> Iterator[ImportFormat]:
+    return (import_format for import_format in FORMATS.values() if issubclass(TableSource, import_format.source_type))
+
+
+def _detect_format(source: ImportSource) -> ImportFormat:
+    for import_format in FORMATS.values():
+        if isinstance(source, import_format.source_type) and import_format.matches(source.names):
+            if import_format is native_csv.FORMAT:
+                _check_unmapped_price(source)
+            return import_format
+    if isinstance(source, ArchiveSource):
+        names = ", ".join(table.path.name for table in source.tables)
+        raise UnreadableFileError(
+            f"{source.path.name} has several files in it ({names}): unpack it, and import the one you need."
+        )
+    if not isinstance(source, TableSource):
+        supported = ", ".join(
+            candidate.description for candidate in FORMATS.values() if isinstance(source, candidate.source_type)
+        )
+        raise UnreadableFileError(f"{source.path.name} is none of the kinds of file that are known here: {supported}.")
+    prestashop.reject_variants_only(source)
+    raise UnknownColumnsError(
+        f"{source.path.name} has no header row that is known here. Its first row says: {format_columns(source)}. "
+        f"Say which column is what (--map), or name them yourself: {', '.join(native_csv.REQUIRED_FIELDS)}, price, quantity."
+    )
+
+
+def _check_unmapped_price(source: ImportSource) -> None:
+    """Reject a table with an unmapped column that looks like prices, instead of importing it without them."""
+    if isinstance(source, TableSource) and not any(
+        native_csv.field_for_column(column) == "price" for column in source.columns
+    ):
+        for suggestion in suggest_mapping(source):
+            if suggestion.field == "price":
+                raise UnknownColumnsError(
+                    f"In {source.path.name} the column '{suggestion.name[:40]}' may be the price: "
+                    "call it 'price', or say which column is what (--map)."
+                )
+
+
+def _require_format(format_name: str, source: ImportSource) -> ImportFormat:
+    import_format = FORMATS.get(format_name)
+    if import_format is None:
+        raise UnreadableFileError(f"'{format_name}' is not a format: choose auto, {', '.join(FORMATS)}.")
+    if not isinstance(source, import_format.source_type) or not import_format.matches(source.names):
+        columns = format_columns(source) if isinstance(source, TableSource) else ", ".join(sorted(source.names)[:12])
+        raise UnreadableFileError(
+            f"{source.path.name} is not a {import_format.description}: its columns are {columns}, "
+            f"needed are {', '.join(import_format.required_fields)}."
+        )
+    return import_format
+
+
+def _validate_rows(results: Iterable[RowResult], updated_at_ms: int) -> Iterator[RowResult]:
+    """Replace unpublishable listings and duplicate SKUs with bad rows."""
+    rows_by_sku = CompactIndex()
+    for result in results:
+        yield (
+            _validate_row(result, rows_by_sku, updated_at_ms)
+            if isinstance(result, (ImportedListing, ImportedStockUpdate))
+            else result
+        )
+
+
+def _validate_row(
+    item: ImportedListing | ImportedStockUpdate, rows_by_sku: CompactIndex, updated_at_ms: int
+) -> ImportedListing | ImportedStockUpdate | BadRow:
+    # Stock updates may have one row per location.
+    key = item.sku if isinstance(item, ImportedListing) else f"{item.sku}\0{item.stock[0].location}"
+    first_row = rows_by_sku.get(key)
+    if first_row is not None:
+        cause = f"the sku '{item.sku}' of {format_row_position(item.row, item.line)} is already that of row {first_row}"
+        return BadRow(item.row, cause, item.line)
+    try:
+        item.encode_records(updated_at_ms)
+    except ProtocolError as error:
+        return BadRow(item.row, error.detail, item.line)
+    except InternalError:  # caused by the input: NDJSON passes unknown fields through unchanged
+        return BadRow(item.row, "holds a value that no record can, such as a fraction or a huge number", item.line)
+    rows_by_sku.add(key, item.row)
+    return item

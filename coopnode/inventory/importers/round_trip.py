@@ -1,0 +1,92 @@
+"""Prevent data loss when a member re-imports their own export from a lossy format.
+
+A product feed, for example, has no quantities or tags. The current catalog is exported in the same format and read
+back. Where the import equals that result, nothing was edited, so the published record replaces the imported one.
+"""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.inventory.exporters.operations import InventorySnapshot, get_seller_info
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage import Transaction
+
+EXPORT_FORMATS = {"google": ("google", "google-tsv"), "dfc": ("dfc",), "ubl": ("ubl",)}
+"""Import format -> the export formats that it reads."""
+
+
+@operation("import.recognise")
+def recognize_own_export(tx: Transaction, context: NodeContext, *, form: str) -> tuple[Json, PostCommit]:
+    """Keep the published records wherever the import equals our own export in the same format."""
+    unchanged = find_unchanged_records(tx, context, form)
+    keep_published_records(tx, context, unchanged)
+    return {"recognised": len(unchanged)}, PostCommit()
+
+
+def find_unchanged_records(tx: Transaction, context: NodeContext, format_name: str) -> list[tuple[str, bytes]]:
+    """Return (collection, key) of the imported records that equal our own export.
+
+    Read-only, because the round trip of a whole catalog is too slow to block order processing.
+    """
+    round_trips = [dict(_round_trip(tx, context, format_name, name)) for name in EXPORT_FORMATS[format_name]]
+    return [
+        (collection, key)
+        for collection in (LISTING, STOCK)
+        for _, key, value in tx.pending_edits.iter_draft(collection)
+        if value is not None
+        and any(
+            round_trip.get((collection, key)) == _without_timestamp(collection, key, value)
+            for round_trip in round_trips
+        )
+    ]
+
+
+def keep_published_records(tx: Transaction, context: NodeContext, keys: list[tuple[str, bytes]]) -> None:
+    """Replace the given draft records with their current values."""
+    stream = StreamId(context.member_id, STREAM_PUBLIC)
+    rows: list[tuple[str, bytes, bytes | None]] = []
+    for collection, key in keys:
+        is_pending, pending_value = tx.pending_edits.get(collection, key)
+        rows.append((collection, key, pending_value if is_pending else tx.catalogs.get(stream, collection, key)))
+    # In a draft, the last value for a key wins.
+    tx.pending_edits.add_to_draft(rows)
+
+
+def _round_trip(
+    tx: Transaction, context: NodeContext, import_format: str, export_format: str
+) -> Iterator[tuple[tuple[str, bytes], bytes]]:
+    """Yield ((collection, key), value) from exporting and re-importing the catalog."""
+    from coopnode.inventory.exporters.registry import FORMATS
+    from coopnode.inventory.importers.reader import ImportedListing, read_listings
+
+    listings = InventorySnapshot(tx, context)
+    if not len(listings):
+        return
+    with tempfile.TemporaryDirectory(prefix="coopnode-") as directory:
+        file = Path(directory) / f"own{FORMATS[export_format].extension}"
+        with file.open("w", encoding="utf-8", newline="") as stream:
+            stream.writelines(FORMATS[export_format].write(listings, get_seller_info(tx, context)))
+        for result in read_listings(file, format_name=import_format, currency=context.config.currency):
+            if isinstance(result, ImportedListing):
+                for collection, key, value in result.encode_records(0):
+                    yield (collection, key), value
+
+
+def _without_timestamp(collection: str, key: bytes, value: bytes) -> bytes:
+    """Return a record with its stock timestamp set to zero."""
+    if collection != STOCK:
+        return value
+    return records.encode_record(STOCK, key, records.decode_record(STOCK, key, value) | {"said_ms": 0})
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -1,0 +1,185 @@
+"""Streaming access to tabular files (CSV and spreadsheets).
+
+A problem with the whole file raises `UnreadableFileError`. A problem with one row yields a `BadRow`, and reading
+continues.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from coopnode.inventory.importers.cells import unescape_formula
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
+from coopnode.protocol.validation import is_control
+
+MAX_HEADER_ROW = 30
+"""How far to search for the header. A shop name, date or address may precede it."""
+HeaderPredicate = Callable[[frozenset[str]], bool]
+"""Returns whether a set of column names is a recognized header."""
+
+
+class UnreadableFileError(Exception):
+    """The file as a whole cannot be imported. The message tells the seller what to do."""
+
+
+class UnknownColumnsError(UnreadableFileError):
+    """The file is a table, but its columns need to be mapped."""
+
+
+@dataclass(frozen=True, slots=True)
+class TableRow:
+    """A data row: its spreadsheet row number, its first line in the file and its stripped cells."""
+
+    number: int
+    line: int
+    cells: dict[str, str]
+
+    def get(self, column: str) -> str:
+        """Return the cell in the lowercase `column`, or ""."""
+        return self.cells.get(column, "")
+
+    def line_if_different(self) -> int | None:
+        """Return the line number if it differs from the row number."""
+        return None if self.line == self.number else self.line
+
+    def to_listing(self, sku: str, listing: dict[str, Any], stock: tuple[ImportedStockLevel, ...]) -> ImportedListing:
+        """Return a listing located at this row."""
+        return ImportedListing(sku, listing, stock, self.number, self.line_if_different())
+
+    def to_bad_row(self, cause: str) -> BadRow:
+        """Report this row as invalid."""
+        return BadRow(self.number, cause, self.line_if_different())
+
+    def to_skipped_row(self, cause: str) -> SkippedRow:
+        """Report this row as skipped."""
+        return SkippedRow(self.number, cause, self.line_if_different())
+
+
+@dataclass(frozen=True, slots=True)
+class RawRow:
+    """An unvalidated row: its number, first and last line, and cells."""
+
+    number: int
+    line: int
+    last_line: int
+    cells: list[str]
+
+
+@dataclass(frozen=True, slots=True)
+class TableHeader:
+    """The header row. `names` are as written; `columns` are the same in lowercase."""
+
+    row: int
+    names: tuple[str, ...]
+    columns: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class TableSource(ABC):
+    """A tabular file with a known header."""
+
+    path: Path
+    parsed_header: TableHeader
+
+    @property
+    def header_row(self) -> int:
+        """The row number of the header."""
+        return self.parsed_header.row
+
+    @property
+    def header(self) -> tuple[str, ...]:
+        """The column names as written."""
+        return self.parsed_header.names
+
+    @property
+    def columns(self) -> tuple[str, ...]:
+        """The lowercase column names, used to look up cells."""
+        return self.parsed_header.columns
+
+    @property
+    def names(self) -> frozenset[str]:
+        """The set of column names, used to detect the format."""
+        return frozenset(self.columns)
+
+    @property
+    def decimal_separator(self) -> str | None:
+        """The decimal separator, if the file type determines it."""
+        return None
+
+    @abstractmethod
+    def iter_raw_rows(self) -> Iterator[RawRow | BadRow]:
+        """Yield all rows from the start of the file."""
+
+    def iter_rows(self) -> Iterator[TableRow | BadRow]:
+        """Yield the non-empty rows below the header. Each call starts from the beginning."""
+        for row in self.iter_raw_rows():
+            if isinstance(row, BadRow):
+                yield row
+            elif row.number > self.header_row and any(row.cells):
+                yield self._build_row(row.number, row.line, row.last_line, row.cells)
+
+    def _build_row(self, number: int, line: int, last_line: int, cells: list[str]) -> TableRow | BadRow:
+        cause = self._validate_cells(cells, last_line - line)
+        if cause:
+            return BadRow(number, cause, line_if_different(number, line))
+        # Reversed, so that the first of two columns with the same name wins.
+        pairs = zip(reversed(self.columns), reversed(cells[: len(self.columns)]), strict=True)
+        return TableRow(number, line, {column: unescape_formula(cell.strip()) for column, cell in pairs})
+
+    def _validate_cells(self, cells: list[str], line_breaks: int) -> str:
+        expected, actual = len(self.columns), len(cells)
+        if actual < expected:
+            hint = "; perhaps a quotation mark is not closed" if line_breaks else ""
+            return f"has {actual} columns where the header has {expected}{hint}"
+        if any(cells[expected:]):
+            return (
+                f"has {actual} columns where the header has {expected}; perhaps a text with a separator is not quoted"
+            )
+        for cell in cells:
+            if not cell.isascii() and "\ufffd" in cell:
+                return "holds a character that cannot be read; save the file as UTF-8"
+            if "\0" in cell:
+                return "holds a NUL character; the file may be damaged"
+        return ""
+
+
+def find_header(rows: Sequence[tuple[int, list[str]]], is_known_header: HeaderPredicate) -> TableHeader | None:
+    """Return the first recognized header among `rows`, or else the first row wide enough to be one."""
+    non_empty_rows = [(number, cells) for number, cells in rows if any(cell.strip() for cell in cells)]
+    for number, cells in non_empty_rows:
+        header = _build_header(number, cells)
+        if is_known_header(frozenset(header.columns)):
+            return header
+    if not non_empty_rows:
+        return None
+    widest = max(_count_non_empty(cells) for _, cells in non_empty_rows)
+    return next(
+        _build_header(number, cells) for number, cells in non_empty_rows if 2 * _count_non_empty(cells) > widest
+    )
+
+
+def _build_header(number: int, cells: list[str]) -> TableHeader:
+    trimmed = list(cells)
+    while trimmed and not trimmed[-1].strip():
+        trimmed.pop()
+    names = tuple(" ".join(cell.lstrip("\ufeff").split()) for cell in trimmed)
+    return TableHeader(number, names, tuple(name.casefold() for name in names))
+
+
+def _count_non_empty(cells: list[str]) -> int:
+    return sum(1 for cell in cells if cell.strip())
+
+
+def line_if_different(number: int, line: int) -> int | None:
+    """Return the line number if it differs from the row number."""
+    return None if number == line else line
+
+
+def format_columns(table: TableSource) -> str:
+    """Format the first column names for a message."""
+    names = ["".join(char for char in name if not is_control(char))[:30] for name in table.header[:12]]
+    return ", ".join(names) + (", ..." if len(table.header) > 12 else "")

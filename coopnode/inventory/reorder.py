@@ -1,0 +1,94 @@
+"""Reorder points for the member's own products.
+
+The rules are private to this node. Products that are low on stock become an ordinary shopping list.
+"""
+
+from __future__ import annotations
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.money import format_milli
+from coopnode.common.schemas import Json
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_QUANTITY_MILLI
+from coopnode.shopping.parser import parse
+from coopnode.storage import Transaction
+from coopnode.storage.tables.reorder_rules import ReorderRuleRow
+
+MAX_REORDER_QUANTITY = 1_000_000
+
+
+@operation("reorder.set")
+def set_reorder_rule(
+    tx: Transaction, context: NodeContext, *, sku: str, point_milli: int, lot: int = 1, line: str = ""
+) -> tuple[Json, PostCommit]:
+    """Set a product's reorder point and quantity. `line` instead gives a shopping list line to buy."""
+    listing = _find_listing(tx, context, sku)
+    if listing is None:
+        raise NotFoundError(f"There is no article '{sku}' in your stock.")
+    if not 0 <= point_milli <= MAX_QUANTITY_MILLI:
+        raise InvalidInputError("Say how few may be left before you buy again: 0 or more.")
+    if not 1 <= lot <= MAX_REORDER_QUANTITY:
+        raise InvalidInputError(f"Buy from 1 to {MAX_REORDER_QUANTITY:,} at a time.")
+    if not line:
+        line = f"{lot} x {listing.get('gtin') or listing['title']}"
+    parsed_line = parse.parse_line(line)
+    if parsed_line is None or not (parsed_line.words or parsed_line.code):
+        raise InvalidInputError(f"'{line[:100]}' cannot be bought. Write it as on a shopping list: 25 kg rye flour.")
+    rule = ReorderRuleRow(sku, point_milli, parsed_line.raw)
+    tx.reorder_rules.save(rule)
+    return _serialize_rule(tx, context, rule, listing), PostCommit()
+
+
+@operation("reorder.remove")
+def remove_reorder_rule(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Json, PostCommit]:
+    """Remove a product's reorder point."""
+    if not tx.reorder_rules.delete(sku):
+        raise NotFoundError(f"'{sku}' has no reorder point.")
+    return {"sku": sku}, PostCommit()
+
+
+@operation("reorder.list", reads=True)
+def list_reorder_rules(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """Return all reorder rules and a shopping list of the products that are low on stock."""
+    rules = [
+        _serialize_rule(tx, context, rule, listing)
+        for rule in tx.reorder_rules.list_all()
+        if (listing := _find_listing(tx, context, rule.sku)) is not None
+    ]
+    return {"articles": rules, "list": "\n".join(entry["line"] for entry in rules if entry["is_low"])}, PostCommit()
+
+
+def _serialize_rule(tx: Transaction, context: NodeContext, rule: ReorderRuleRow, listing: Json) -> Json:
+    key = records.make_stock_key(rule.sku)
+    value = own_records.get_own_record(tx, context, STOCK, key)
+    stock = {} if value is None else records.decode_record(STOCK, key, value)
+    quantity_milli = stock.get("quantity_milli")
+    return {
+        "sku": rule.sku,
+        "title": listing["title"],
+        "quantity": None if quantity_milli is None else format_milli(quantity_milli),
+        "point": format_milli(rule.reorder_point_milli),
+        "line": rule.line,
+        # Untracked stock can still be marked as sold out.
+        "is_low": quantity_milli <= rule.reorder_point_milli
+        if quantity_milli is not None
+        else not stock.get("available", True),
+    }
+
+
+def _find_listing(tx: Transaction, context: NodeContext, sku: str) -> Json | None:
+    try:
+        key = records.make_listing_key(sku)
+    except ProtocolError:
+        return None
+    value = own_records.get_own_record(tx, context, LISTING, key)
+    return None if value is None else records.decode_record(LISTING, key, value)
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

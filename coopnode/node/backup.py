@@ -1,0 +1,252 @@
+"""Online backup of a node to a single file, and restore.
+
+A restore moves an existing node aside and never deletes it. It omits the high-water mark, so the node detects the
+restore and checks with its peers before signing (protocol/spec/gossip.md). The database is copied before the keys are
+read, so the keys are never older than the data they signed.
+"""
+
+from __future__ import annotations
+
+import base64
+import hmac
+import json
+import re
+import shutil
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, BinaryIO
+
+from coopnode.common import config
+from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory, DirectoryLock, fsync_path
+from coopnode.common.environment import Environment
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core import keystore
+from coopnode.node.hosting import archive, archive_encryption
+from coopnode.storage import open_database, snapshot
+from coopnode.storage.image_store import ImageStore
+
+MAGIC = b"coopnode backup 1\n"
+INCLUDED_FILES = ("keys.json", "config.toml", "columns.json", "high-water.json")
+"""Files backed up besides the database and own images. Everything else is regenerated or downloaded."""
+_FILE_NAME_PATTERN = re.compile(r"coopnode-([0-9a-f]{8})-[0-9]{8}-[0-9]{9}\.backup")
+_MAX_HEADER_BYTES = 4_096
+
+
+@dataclass(frozen=True, slots=True)
+class BackupInfo:
+    """Metadata from a backup's plaintext header."""
+
+    name: str
+    member: str
+    coop: str
+    created_at_ms: int
+    is_encrypted: bool
+
+    @property
+    def created_at_text(self) -> str:
+        """The creation time, formatted in UTC."""
+        return f"{datetime.fromtimestamp(self.created_at_ms / 1_000, UTC):%Y-%m-%d %H:%M} UTC"
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreResult:
+    """The result of a restore."""
+
+    info: BackupInfo
+    previous_path: Path | None
+    """Where the previous node was moved, if there was one."""
+    kept_existing_keys: bool
+    """Whether the existing keys were newer than the backup's and were kept."""
+
+
+@contextmanager
+def backup_lock(data_dir: DataDirectory) -> Iterator[None]:
+    """Hold the backup lock, and delete the temporary database copy afterwards."""
+    try:
+        lock = DirectoryLock(data_dir.path / "backup.lock")
+    except NodeError as error:
+        if isinstance(error.__cause__, BlockingIOError):
+            raise NodeError("Another backup of this node is being made: wait until it has ended.") from error
+        raise
+    with lock:
+        try:
+            yield
+        finally:
+            data_dir.database_copy.unlink(missing_ok=True)
+
+
+def write_backup(
+    data_dir: DataDirectory, node_info: dict[str, Any], destination: Path, env: Environment, passphrase: str | None
+) -> Path:
+    """Write the database copy, keys, settings and images to one file atomically, and return its path.
+
+    `node_info` is the result of `backup.copy`. `destination` is a new file, or a directory in which a timestamped file
+    is created. Raises InvalidInputError if the file exists.
+    """
+    now_ms = env.now_ms()
+    file = destination
+    if destination.is_dir():
+        prefix = f"coopnode-{node_info['member'][:8]}-"
+        file = destination / f"{prefix}{format_timestamp(now_ms)}.backup"
+        for stale in destination.glob(f"{prefix}*.backup.part"):  # left by an interrupted backup
+            stale.unlink()
+    archive.check_not_exists(file)
+    files = {"node.db": data_dir.database_copy}
+    files |= {name: data_dir.path / name for name in INCLUDED_FILES if (data_dir.path / name).exists()}
+    files |= archive.find_own_images(data_dir)
+    salt = env.random_bytes(archive_encryption.SALT_BYTES)
+    # Without a passphrase the key is stored in the header: no secrecy, but corruption is still detected.
+    key = env.random_bytes(32) if passphrase is None else keystore.derive_passphrase_key(passphrase, salt)
+    header = {
+        "restore": f"coopnode restore {file.name}",
+        **{name: node_info[name] for name in ("name", "member", "coop")},
+        "made_ms": now_ms,
+        "sealed": passphrase is not None,
+        "salt" if passphrase is not None else "key": base64.b64encode(salt if passphrase is not None else key).decode(),
+    }
+    line = json.dumps(header).encode() + b"\n"
+    partial = file.with_name(file.name + ".part")
+    try:
+        with archive.create_private_file(partial) as raw:
+            raw.write(MAGIC + line)
+            archive.write_archive(raw, hmac.digest(key, line, "sha256"), env, files)
+        partial.replace(file)
+        fsync_path(file.parent)  # must be durable before older backups are pruned
+    finally:
+        partial.unlink(missing_ok=True)
+    return file
+
+
+def prune_backups(file: Path, count: int) -> list[Path]:
+    """Delete all but the newest `count` backups of this node next to `file`; return the deleted paths.
+
+    Only files with generated names are considered.
+    """
+    own_match = _FILE_NAME_PATTERN.fullmatch(file.name)
+    assert own_match is not None
+    backups = (
+        path
+        for path in file.parent.iterdir()
+        if (match := _FILE_NAME_PATTERN.fullmatch(path.name)) and match[1] == own_match[1]
+    )
+    older = sorted(backups, reverse=True)[count:]
+    for path in older:
+        path.unlink()
+    return older
+
+
+def read_backup_info(file: Path) -> BackupInfo:
+    """Read a backup's header. Raises NodeError if the file is not a backup."""
+    with file.open("rb") as raw:
+        return _read_header(raw)[0]
+
+
+def verify_backup(file: Path, passphrase: str | None) -> BackupInfo:
+    """Extract and validate a backup in a temporary directory. Raises NodeError or StoreError."""
+    with tempfile.TemporaryDirectory(prefix="coopnode-check-") as scratch:
+        return _extract_backup(file, passphrase, DataDirectory(Path(scratch)))
+
+
+def restore_backup(file: Path, passphrase: str | None, data_dir: DataDirectory, env: Environment) -> RestoreResult:
+    """Restore a backup into `data_dir`, moving any existing node aside.
+
+    The existing node is untouched until the restored one is fully on disk. Raises NodeError.
+    """
+    data_dir.create()
+    with data_dir.lock():
+        data_dir.finish_restore()
+        shutil.rmtree(data_dir.incoming, ignore_errors=True)
+        try:
+            staging = DataDirectory(data_dir.incoming)
+            staging.create()
+            info = _extract_backup(file, passphrase, staging)
+            if staging.config.exists() and b"postgres" in staging.config.read_bytes():
+                config.update_setting(
+                    staging.config, "store", ""
+                )  # the restored database is SQLite; leave the PostgreSQL one untouched
+            database = open_database(staging.database)
+            try:
+                database.write(
+                    lambda tx: tx.sessions.delete_all()
+                )  # do not revive sessions that ended after the backup
+            finally:
+                database.close()
+            staging.high_water.unlink(missing_ok=True)
+            ImageStore(staging.images).import_own_images(
+                ImageStore(data_dir.images)
+            )  # listings published after the backup refer to these images
+            keep_keys = keystore.is_newer_key_file(data_dir.keys, staging.keys)
+            if keep_keys:
+                shutil.copy2(data_dir.keys, staging.keys)
+            had_node = data_dir.exists() or data_dir.database.exists()
+            previous_name = f"{PREVIOUS_PREFIX}{format_timestamp(env.now_ms())}"
+            data_dir.commit_restore(previous_name)
+        except BaseException:
+            if not data_dir.is_restoring:
+                shutil.rmtree(data_dir.incoming, ignore_errors=True)
+            raise
+    return RestoreResult(info, data_dir.path / previous_name if had_node else None, keep_keys)
+
+
+def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -> BackupInfo:
+    with file.open("rb") as raw:
+        info, line, header = _read_header(raw)
+        try:
+            key = base64.b64decode(header["salt" if info.is_encrypted else "key"])
+        except (KeyError, ValueError, TypeError) as error:
+            raise NodeError(_CORRUPT_MESSAGE) from error
+        if info.is_encrypted:
+            if passphrase is None:
+                raise keystore.WrongPassphraseError(
+                    "This backup is sealed: give the passphrase with which it was made."
+                )
+            key = keystore.derive_passphrase_key(passphrase, key)
+        try:
+            reader = archive_encryption.ArchiveDecryptor(raw, hmac.digest(key, line, "sha256"))
+            reader.read(0)
+        except NodeError as error:
+            if info.is_encrypted:
+                raise keystore.WrongPassphraseError("The passphrase is wrong, or this backup is damaged.") from error
+            raise NodeError(_CORRUPT_MESSAGE) from error
+        try:
+            archive.extract_archive(reader, target.path, (*INCLUDED_FILES, "node.db"))
+        except NodeError as error:
+            raise NodeError(_CORRUPT_MESSAGE) from error
+    snapshot.verify_snapshot(target.database)
+    config.load_config(target.config)
+    if not keystore.is_encrypted(target.keys):
+        keystore.load_keys(target.keys, None)
+    return info
+
+
+_CORRUPT_MESSAGE = "This backup is damaged or not whole. Copy it again, or take another one."
+
+
+def _read_header(raw: BinaryIO) -> tuple[BackupInfo, bytes, dict[str, Any]]:
+    if raw.read(len(MAGIC)) != MAGIC:
+        raise InvalidInputError("This file is no backup of `coopnode backup`, or was written by a newer version.")
+    line = raw.readline(_MAX_HEADER_BYTES)
+    try:
+        header = json.loads(line)
+        info = BackupInfo(
+            str(header["name"]),
+            str(header["member"]),
+            str(header["coop"]),
+            int(header["made_ms"]),
+            header["sealed"] is True,
+        )
+        datetime.fromtimestamp(
+            info.created_at_ms / 1_000, UTC
+        )  # validate now: it is displayed before the file is authenticated
+    except (ValueError, KeyError, TypeError, OverflowError, OSError, RecursionError) as error:
+        raise NodeError(_CORRUPT_MESSAGE) from error
+    return info, line, header
+
+
+def format_timestamp(now_ms: int) -> str:
+    """Format a UTC timestamp for sortable file names."""
+    return f"{datetime.fromtimestamp(now_ms // 1_000, UTC):%Y%m%d-%H%M%S}{now_ms % 1_000:03}"

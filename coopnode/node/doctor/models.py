@@ -1,0 +1,44 @@
+"""The result of a doctor check."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum
+
+
+class CheckStatus(Enum):
+    """The severity of a check result."""
+
+    OK = "good"
+    NOTE = "note"
+    """Informational; no action is required."""
+    ERROR = "wrong"
+
+
+@dataclass(frozen=True, slots=True)
+class CheckResult:
+    """The result of one check, with a message for the operator."""
+
+    component: str
+    """What was checked, such as `keys` or `database`."""
+    status: CheckStatus
+    message: str
+    advice: str = ""
+    """What the operator should do next."""
+    is_repairable: bool = False
+    """Whether `coopnode doctor --repair` fixes the problem."""
+
+
+def ok_result(component: str, message: str) -> CheckResult:
+    """Return a passing result."""
+    return CheckResult(component, CheckStatus.OK, message)
+
+
+def note_result(component: str, message: str, advice: str = "") -> CheckResult:
+    """Return an informational result."""
+    return CheckResult(component, CheckStatus.NOTE, message, advice)
+
+
+def error_result(component: str, message: str, advice: str, *, is_repairable: bool = False) -> CheckResult:
+    """Return a failing result with advice."""
+    return CheckResult(component, CheckStatus.ERROR, message, advice, is_repairable)

@@ -1,0 +1,145 @@
+"""Check that the node is reachable at its public URL and that its clock agrees with its peers.
+
+Each URL is probed once with a short timeout. Only the time and the member ID of a response are used.
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import socket
+import ssl
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from email.utils import parsedate_to_datetime
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from statistics import median
+from urllib.parse import urlsplit
+
+from coopnode.common.config import NodeConfig
+from coopnode.common.environment import Environment
+from coopnode.node.doctor.models import CheckResult, error_result, note_result, ok_result
+
+TIMEOUT_S = 5.0
+MAX_PEERS = 3
+MAX_RESPONSE_BYTES = 256 * 1024
+CERTIFICATE_WARNING_MS = 14 * 24 * 3600 * 1000
+"""A certificate should be renewed at least this long before it expires."""
+MAX_CLOCK_SKEW_MS = 2 * 60 * 1000
+"""The tolerated difference from peers' clocks."""
+
+
+@dataclass(frozen=True, slots=True)
+class ProbeResult:
+    """A node's response to a status probe."""
+
+    member: str
+    now_ms: int | None
+    """The remote node's time."""
+    certificate_expires_ms: int | None
+    """When its TLS certificate expires."""
+
+
+def check_network(
+    config: NodeConfig, own_id: bytes | None, urls: Iterable[str], env: Environment, *, is_running: bool
+) -> Iterator[CheckResult]:
+    """Probe our public URL (if the node is running) and a few peers."""
+    if not config.public_url:
+        yield ok_result("address", "This node has no public address: it calls the others by itself.")
+    elif is_running:
+        yield from _check_public_url(config.public_url, own_id, env)
+    if not is_running:
+        yield from _check_port(config)
+    offsets_ms, tried = [], 0
+    for url in urls:
+        if tried == MAX_PEERS or url == config.public_url:
+            continue
+        tried += 1
+        try:
+            probe = probe_node(url)
+        except (OSError, HTTPException, ValueError):
+            continue
+        if probe.now_ms is not None:
+            offsets_ms.append(env.now_ms() - probe.now_ms)
+    if tried and not offsets_ms:
+        message = "None of the other members' nodes that were tried can be reached."
+        yield note_result("peers", message, "If that stays so, look at this machine's connection to the internet.")
+    elif offsets_ms and abs(median(offsets_ms)) > MAX_CLOCK_SKEW_MS:
+        message = (
+            f"The clock of this machine is {abs(median(offsets_ms)) / 60_000:,.0f} minutes off those of the others."
+        )
+        yield error_result("clock", message, "Set it, and let the system keep it: `timedatectl set-ntp true`.")
+    elif offsets_ms:
+        yield ok_result("clock", "The clock agrees with those of other members' nodes.")
+
+
+def _check_port(config: NodeConfig) -> Iterator[CheckResult]:
+    """Report if the port of a stopped node is already in use."""
+    try:
+        socket.create_server((config.host, config.port)).close()
+    except OSError as error:
+        if error.errno == errno.EADDRINUSE:
+            message = f"Port {config.port} on {config.host} is taken, and this node does not run."
+            advice = "Unless systemd holds it for the node, stop the program that has it, or choose another `port`."
+            yield note_result("port", message, advice)
+
+
+def _check_public_url(url: str, own_id: bytes | None, env: Environment) -> Iterator[CheckResult]:
+    try:
+        probe = probe_node(url)
+    except ssl.SSLCertVerificationError as error:
+        message = f"Browsers and other nodes do not trust the certificate of {url}: {error.verify_message}."
+        yield error_result("certificate", message, "Renew it where it was made, mostly in the proxy before this node.")
+    except (OSError, HTTPException, ValueError) as error:
+        message = f"No node answers at {url}, which this node tells the others: {_describe_error(error)}."
+        advice = "Look at router, firewall and proxy; or correct `public_url` in the settings."
+        yield error_result("address", message, advice)
+    else:
+        if own_id is not None and probe.member != own_id.hex():
+            message = f"Another member's node answers at {url}."
+            yield error_result(
+                "address", message, "Correct `public_url` in the settings, or where the proxy passes requests on."
+            )
+        else:
+            yield ok_result("address", f"This node answers at {url}.")
+        if (
+            probe.certificate_expires_ms is not None
+            and probe.certificate_expires_ms - env.now_ms() < CERTIFICATE_WARNING_MS
+        ):
+            days = (probe.certificate_expires_ms - env.now_ms()) // (24 * 3600 * 1000)
+            message = f"The certificate of {url} ends in {days} days."
+            yield error_result(
+                "certificate", message, "Renew it where it was made, mostly in the proxy before this node."
+            )
+
+
+def _describe_error(error: Exception) -> str:
+    if isinstance(error, socket.gaierror):
+        return "that name leads nowhere"
+    if isinstance(error, TimeoutError):
+        return "nothing comes back"
+    if isinstance(error, ConnectionRefusedError):
+        return "nobody listens there"
+    return "what comes back is not of a node" if not isinstance(error, OSError) else error.strerror or "it hangs up"
+
+
+def probe_node(url: str) -> ProbeResult:
+    """Fetch a node's member ID and time. Raises OSError, HTTPException or ValueError."""
+    parts = urlsplit(url)
+    connection_class = HTTPSConnection if parts.scheme == "https" else HTTPConnection
+    connection = connection_class(parts.hostname or "", parts.port, timeout=TIMEOUT_S)
+    try:
+        connection.request("GET", f"{parts.path.rstrip('/')}/api/v1/status", headers={"User-Agent": "coopnode"})
+        expires_ms = None
+        if isinstance(connection.sock, ssl.SSLSocket):
+            not_after = (connection.sock.getpeercert() or {}).get("notAfter")
+            expires_ms = int(ssl.cert_time_to_seconds(not_after) * 1000) if isinstance(not_after, str) else None
+        response = connection.getresponse()
+        value = json.loads(response.read(MAX_RESPONSE_BYTES))
+        date = response.headers.get("Date")
+        now_ms = None if date is None else int(parsedate_to_datetime(date).timestamp() * 1000)
+        if not isinstance(value, dict):
+            raise ValueError("no node")
+        return ProbeResult(str(value.get("member", "")), now_ms, expires_ms)
+    finally:
+        connection.close()

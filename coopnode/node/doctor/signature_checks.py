@@ -1,0 +1,104 @@
+"""Read-only verification of stored signed items and of the chain.
+
+A single flipped bit invalidates a signature, and a node that relayed such an item would be treated as misbehaving.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+
+from coopnode.core import membership
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.catalog import head
+from coopnode.protocol.crypto import identity, signing
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.goal_rooms import entry
+from coopnode.protocol.governance import blocks, statements
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+from coopnode.storage.integrity import CORRUPTION_ERRORS, SIGNED_TABLES, DeadlineCheck, SignedRow, iter_signed_rows
+
+
+def iter_corrupt_rows(
+    tx: Transaction, membership_state: CoopMembership | None, is_timed_out: DeadlineCheck
+) -> Iterator[tuple[str, SignedRow]]:
+    """Yield (table, row) for each signed row that fails verification, until the time is up."""
+    for table in SIGNED_TABLES:
+        for row in iter_signed_rows(tx, table):
+            if is_timed_out():
+                return
+            if not row.has_valid_id or not _is_authentic(row, membership_state):
+                yield table, row
+
+
+def _is_authentic(row: SignedRow, membership_state: CoopMembership | None) -> bool:
+    """Return whether the row is signed by one of its author's keys. Rows that cannot be checked pass."""
+    try:
+        if row.kind == ItemKind.IDENTITY.value:
+            identity.decode_identity_statement(row.data)  # self-signed: parsing verifies it
+            return True
+        if membership_state is None:
+            return True
+        if row.kind == ItemKind.HEAD.value:
+            return _is_signed_by_member(
+                head.decode_head(row.data).signed, head.HEAD_DOMAIN, row.member_id, membership_state
+            )
+        if row.kind == ItemKind.STATEMENT.value:
+            statement = statements.decode_statement(row.data)
+            return _is_signed_by_member(statement.signed, statement.kind, statement.member_id, membership_state)
+        if row.kind == "room_entry":
+            return (
+                row.private is None or hashlib.sha256(row.private).digest() == entry.decode_entry(row.data).payload_hash
+            )
+        if row.kind == "letter":
+            letter = messages.decode_direct_message(row.data)
+            if row.private is not None:
+                messages.decode_private_part(letter, row.private)
+            return _is_signed_by_member(letter.signed, messages.MESSAGE_DOMAIN, row.member_id, membership_state)
+    except CORRUPTION_ERRORS:
+        return False
+    return True
+
+
+def _is_signed_by_member(
+    signed: signing.SignedObject, kind: str, member_id: bytes, membership_state: CoopMembership
+) -> bool:
+    author: MemberIdentity | None = membership_state.get_identity(member_id)
+    if author is None:
+        return True
+    for key in {statement.key for statement in (*author.log, *author.branches)}:
+        try:
+            signing.verify_object(signed, kind, membership_state.coop_id, key)
+        except ProtocolError:
+            continue
+        return True
+    return False
+
+
+def verify_chain(tx: Transaction) -> tuple[CoopMembership | None, int | None]:
+    """Replay the chain and return the membership after the last valid block, and that block's slot.
+
+    The slot is None if all blocks are valid, and -1 if the genesis is unreadable.
+    """
+    try:
+        return membership.load_membership(tx), None
+    except (*CORRUPTION_ERRORS, AssertionError):
+        pass
+    try:
+        bundle, coop_id = tx.blocks.get_genesis(), tx.meta.get("coop_id")
+        if bundle is None or coop_id is None:
+            return None, -1
+        membership_state = membership.membership_from_genesis(blocks.verify_genesis(bundle, coop_id))
+        identities: Mapping[bytes, MemberIdentity] = membership.load_identities(tx, membership_state)
+        membership_state = membership_state.with_identities({**membership_state.identities, **identities})
+    except CORRUPTION_ERRORS:
+        return None, -1
+    try:
+        for data in tx.blocks.list_after(0, 1_000_000):
+            membership_state = membership_state.apply_certificate(blocks.decode_certificate(data))
+    except CORRUPTION_ERRORS:
+        pass
+    return membership_state, membership_state.roster.slot

@@ -1,0 +1,255 @@
+"""Start, monitor and stop tenant node processes.
+
+Each tenant holds a stdin pipe from the host (`run --with-stdin`) and exits when it closes, however the host ends.
+Hosting overrides (address, light replica, quotas) are passed as environment variables, so they do not move with the
+tenant's data directory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+import sys
+import tempfile
+from asyncio.subprocess import PIPE, Process
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from coopnode.common.data_dir import DataDirectory, read_runtime_info
+from coopnode.common.environment import Environment
+from coopnode.common.errors import NodeError
+from coopnode.core import keystore
+from coopnode.node.hosting import archive
+from coopnode.node.hosting.tenants import HostedTenant, TenantRegistry, TenantStatus
+
+log = logging.getLogger(__name__)
+OPENING = "opening"
+INITIAL_BACKOFF_S = 1.0
+MAX_BACKOFF_S = 60.0
+"""The longest delay before restarting a node that exited."""
+STOP_TIMEOUT_S = 20.0
+MAX_READY_POLLS, READY_POLL_INTERVAL_S = 150, 0.1
+MAX_LOG_BYTES = 1024 * 1024
+"""A larger log is truncated at the next start."""
+
+
+@dataclass(slots=True)
+class TenantProcess:
+    """A tenant's node process and the task that monitors it."""
+
+    tenant: HostedTenant
+    passphrase: str | None
+    process: Process | None = None
+    monitor_task: asyncio.Task[None] | None = None
+
+
+class TenantSupervisor:
+    """Supervises the nodes of all tenants on a host."""
+
+    def __init__(self, host: DataDirectory, env: Environment) -> None:
+        self.tenants = TenantRegistry(host)
+        self._env = env
+        self._url = self._sellers_url = ""
+        self._processes: dict[str, TenantProcess] = {}
+        self._stopping = False
+
+    def start(self, url: str, sellers_url: str = "") -> None:
+        """Start all enabled tenants. `url` is the host's public URL; `sellers_url` is the setting of that name."""
+        self._url, self._sellers_url = url.rstrip("/"), sellers_url
+        for tenant in self.tenants.list_all():
+            if tenant.status is not TenantStatus.OPEN:
+                continue
+            if keystore.is_encrypted(tenant.data_dir.keys):
+                log.warning("the keys of the hosted seller '%s' are sealed: it waits for its passphrase", tenant.name)
+            else:
+                self._supervise_if_enabled(tenant, None)
+
+    async def stop(self) -> None:
+        """Stop all tenants and prevent restarts."""
+        self._stopping = True
+        await asyncio.gather(*(self.stop_tenant(name) for name in list(self._processes)))
+
+    async def start_tenant(self, name: str, passphrase: str | None) -> HostedTenant:
+        """Start a tenant unless it is running. Raises NodeError if it is disabled or its keys cannot be loaded.
+
+        The passphrase is kept in memory for restarts.
+        """
+        tenant = self.tenants.get(name)
+        if tenant.status is not TenantStatus.OPEN:
+            raise NodeError("The node of this seller may not run here: it was stopped, or has moved.")
+        if name not in self._processes:
+            # Report a wrong passphrase now instead of in the tenant's log.
+            await asyncio.to_thread(keystore.load_keys, tenant.data_dir.keys, passphrase)
+            self._supervise_if_enabled(tenant, passphrase)
+        return tenant
+
+    def is_locked(self, name: str) -> bool:
+        """Return whether a tenant is waiting for its passphrase."""
+        if name in self._processes:
+            return False
+        tenant = self.tenants.get(name)
+        return tenant.status is TenantStatus.OPEN and keystore.is_encrypted(tenant.data_dir.keys)
+
+    async def wait_for_tenant(self, name: str) -> tuple[HostedTenant, str]:
+        """Like `locate_tenant`, but wait while the tenant is starting."""
+        for _ in range(MAX_READY_POLLS):
+            try:
+                return self.locate_tenant(name)
+            except NodeError as error:
+                if error.problem != OPENING or self._has_exited(name):
+                    raise
+            await asyncio.sleep(READY_POLL_INTERVAL_S)
+        return self.locate_tenant(name)
+
+    async def stop_tenant(self, name: str) -> None:
+        """Stop a tenant and wait for it to exit."""
+        supervised = self._processes.pop(name, None)
+        if supervised is None:
+            return
+        assert supervised.monitor_task is not None
+        supervised.monitor_task.cancel()
+        await asyncio.gather(supervised.monitor_task, return_exceptions=True)
+
+    async def mark_moved(self, name: str) -> None:
+        """Stop a tenant permanently because it has moved to another machine."""
+        self.tenants.set_status(name, TenantStatus.MOVED)
+        await self.stop_tenant(name)
+
+    @asynccontextmanager
+    async def export_tenant(self, name: str, code: bytes) -> AsyncIterator[Path]:
+        """Yield a temporary archive of a tenant, stopping it while the archive is written.
+
+        The tenant then keeps running here until `mark_moved`. The copy recovers later changes from its peers.
+        """
+        supervised = self._processes.get(name)
+        if supervised is None:
+            raise NodeError("This shop's own pages are closed at the moment.", status=503, problem="closed")
+        with tempfile.TemporaryDirectory(dir=supervised.tenant.data_dir.path.parent) as directory:
+            file = Path(directory) / "shop.coopnode"
+            await self.stop_tenant(name)
+            try:
+                await asyncio.to_thread(archive.export_node, supervised.tenant.data_dir, file, self._env, code)
+            finally:
+                self._supervise_if_enabled(supervised.tenant, supervised.passphrase)
+            yield file
+
+    def locate_tenant(self, name: str) -> tuple[HostedTenant, str]:
+        """Return a tenant and its local URL.
+
+        Raises NotFoundError, or NodeError if it is not running (with the problem `opening` while it starts).
+        """
+        supervised = self._processes.get(name)
+        if supervised is None:
+            tenant = self.tenants.get(name)
+            if tenant.status is TenantStatus.MOVED:
+                raise NodeError("This shop has moved to another node.", status=410, problem="moved")
+            if (
+                not self._url and tenant.status is TenantStatus.OPEN
+            ):  # the host accepts requests shortly before `start` is called
+                raise self._starting_error()
+            raise NodeError("This shop's own pages are closed at the moment.", status=503, problem="closed")
+        run_info = read_runtime_info(supervised.tenant.data_dir)
+        if supervised.process is None or run_info is None or run_info.pid != supervised.process.pid:
+            raise self._starting_error()
+        return supervised.tenant, run_info.url
+
+    def _starting_error(self) -> NodeError:
+        return NodeError("This shop's pages are just opening. Come back in a moment.", status=503, problem=OPENING)
+
+    def _has_exited(self, name: str) -> bool:
+        """Return whether a tenant has exited and is waiting to be restarted."""
+        process = self._processes[name].process if name in self._processes else None
+        return process is not None and process.returncode is not None
+
+    # Process management
+
+    def _supervise_if_enabled(self, tenant: HostedTenant, passphrase: str | None) -> None:
+        """Start supervising a tenant, unless it was started, stopped or moved in the meantime."""
+        if self._stopping or tenant.name in self._processes:
+            return
+        if self.tenants.get(tenant.name).status is TenantStatus.OPEN:
+            self._supervise(tenant, passphrase)
+
+    def _supervise(self, tenant: HostedTenant, passphrase: str | None) -> None:
+        supervised = self._processes[tenant.name] = TenantProcess(tenant, passphrase)
+        supervised.monitor_task = asyncio.create_task(self._monitor(supervised), name=f"hosted {tenant.name}")
+
+    async def _monitor(self, supervised: TenantProcess) -> None:
+        """Keep a tenant running until this task is cancelled, then stop it."""
+        wait_s = INITIAL_BACKOFF_S
+        try:
+            while True:
+                started_ms = self._env.monotonic_ms()
+                supervised.process = await self._launch(supervised)
+                code = await supervised.process.wait()
+                if self._env.monotonic_ms() - started_ms > MAX_BACKOFF_S * 1_000:
+                    wait_s = INITIAL_BACKOFF_S
+                log_path = self.tenants.get_log_path(supervised.tenant.name)
+                log.warning("the node of '%s' has ended (%d); %s says why", supervised.tenant.name, code, log_path)
+                await asyncio.sleep(wait_s)
+                wait_s = min(2 * wait_s, MAX_BACKOFF_S)
+        finally:
+            if supervised.process is not None:
+                await _terminate(supervised.process)
+
+    async def _launch(self, supervised: TenantProcess) -> Process:
+        path = self.tenants.get_log_path(supervised.tenant.name)
+        mode = "wb" if path.exists() and path.stat().st_size > MAX_LOG_BYTES else "ab"
+        with path.open(mode) as log_file:
+            return await asyncio.create_subprocess_exec(
+                *(
+                    sys.executable,
+                    "-m",
+                    "coopnode",
+                    "--home",
+                    str(supervised.tenant.data_dir.path),
+                    "run",
+                    "--with-stdin",
+                ),
+                stdin=PIPE,
+                stdout=log_file,
+                stderr=log_file,
+                env=build_tenant_environment(supervised.tenant, self._url, supervised.passphrase, self._sellers_url),
+                start_new_session=True,  # Ctrl-C goes to the host, which then stops the tenant
+            )
+
+
+def build_tenant_environment(
+    tenant: HostedTenant, host_url: str, passphrase: str | None, sellers_url: str = ""
+) -> dict[str, str]:
+    """Return a tenant's environment variables: the hosting overrides and none of the host's own settings."""
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("COOPNODE_")}
+    settings = {
+        "HOST": "127.0.0.1",
+        "PORT": "0",
+        "PUBLIC_URL": tenant.get_public_url(host_url, sellers_url),
+        "HOSTED_BY": host_url if sellers_url else "",
+        "SELLERS_URL": "",
+        "DISCOVERY": "false",
+        "REPLICA": "light",
+        **dict.fromkeys(("REPLICA_MEMBERS", "REPLICA_REGIONS", "REPLICA_COLLECTIONS"), ""),
+        "REPLICA_MAX_RECORDS": "0",
+        "WORKERS": "0",
+        "REQUESTS_A_MINUTE": "0",  # the host does the rate limiting, because it sees client addresses
+        "MOST_LISTINGS": str(tenant.max_listings),
+        "MOST_DISK_MB": str(tenant.max_disk_mb),
+        **({} if passphrase is None else {"PASSPHRASE": passphrase}),
+    }
+    variables |= {f"COOPNODE_{name}": value for name, value in settings.items()}
+    variables.pop("NOTIFY_SOCKET", None)  # only the host notifies systemd
+    return variables | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
+
+
+async def _terminate(process: Process) -> None:
+    if process.returncode is not None:
+        return
+    process.terminate()
+    try:
+        async with asyncio.timeout(STOP_TIMEOUT_S):
+            await process.wait()
+    except TimeoutError:
+        process.kill()
+        await process.wait()

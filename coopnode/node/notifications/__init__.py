@@ -1,0 +1,1 @@
+"""Notifies members and guests by email and webhook."""

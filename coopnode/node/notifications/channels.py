@@ -1,0 +1,177 @@
+"""Notification channels: webhook and email.
+
+Failure reasons end up in logs, so they never include text from the remote server, which could quote a password or an
+address.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from dataclasses import dataclass
+from email.message import EmailMessage
+from email.utils import formataddr, formatdate
+from typing import Protocol
+
+import aiohttp
+import aiosmtplib
+
+from coopnode.common.config import NodeConfig
+from coopnode.common.schemas import Json, to_json
+from coopnode.core.context import NodeContext
+from coopnode.inventory.feeds.credentials import is_private_host
+from coopnode.protocol.crypto import signing
+from coopnode.storage.tables.notifications import DeliveryChannel
+
+SIGNATURE_DOMAIN = "reminder"
+"""Domain separator for notification signatures. No other signed object uses it."""
+WEBHOOK_TIMEOUT_S = 10.0
+SMTP_TIMEOUT_S = 30.0
+SMTP_PORT, SMTPS_PORT = 587, 465
+PERMANENT_SMTP_CODES = range(500, 600)
+"""SMTP reply codes for permanent failures (RFC 5321, 4.2.1)."""
+
+
+@dataclass(frozen=True, slots=True)
+class OutgoingNotification:
+    """A notification waiting to be sent."""
+
+    notification_id: str
+    body: Json
+    """The webhook payload. Its `text` field is the human-readable message."""
+    recipient: str = ""
+    """The recipient's email address; empty for the operator."""
+
+
+class NotificationDeliveryError(Exception):
+    """A notification could not be delivered. If `is_permanent` is set, retrying will not help."""
+
+    def __init__(self, reason: str, *, is_permanent: bool = False) -> None:
+        super().__init__(reason)
+        self.is_permanent = is_permanent
+
+
+class NotificationChannel(Protocol):
+    """A transport for notifications."""
+
+    kind: DeliveryChannel
+
+    async def send(self, notification: OutgoingNotification) -> None:
+        """Send a notification. Raises NotificationDeliveryError."""
+
+
+class WebhookChannel:
+    """Posts signed JSON to the operator's webhook URL."""
+
+    kind = DeliveryChannel.WEBHOOK
+
+    def __init__(self, context: NodeContext, client: aiohttp.ClientSession) -> None:
+        self._context = context
+        self._client = client
+
+    async def send(self, notification: OutgoingNotification) -> None:
+        """Send a notification. Raises NotificationDeliveryError."""
+        context = self._context
+        signed = signing.sign_object(
+            SIGNATURE_DOMAIN,
+            context.require_membership().coop_id,
+            to_json(notification.body).encode(),
+            context.keys.signing_seed,
+        )
+        headers = {"Content-Type": "application/json", "Coopnode-Signature": signed.signature.hex()}
+        url, timeout = context.config.webhook_url, aiohttp.ClientTimeout(total=WEBHOOK_TIMEOUT_S)
+        try:
+            # The operator configured this URL, so any host is allowed, but redirects are not followed.
+            async with self._client.post(
+                url, data=signed.body, headers=headers, timeout=timeout, allow_redirects=False
+            ) as response:
+                if response.status >= 300:
+                    raise NotificationDeliveryError(
+                        f"the address in 'webhook_url' answered with status {response.status}"
+                    )
+        except (aiohttp.ClientError, TimeoutError) as error:
+            raise NotificationDeliveryError(
+                f"the address in 'webhook_url' was not reached: {type(error).__name__}"
+            ) from None
+
+
+class EmailChannel:
+    """Sends email through the operator's SMTP server."""
+
+    kind = DeliveryChannel.EMAIL
+
+    def __init__(self, context: NodeContext) -> None:
+        self._context = context
+        self._server = parse_smtp_server(context.config)
+
+    async def send(self, notification: OutgoingNotification) -> None:
+        """Send a notification. Raises NotificationDeliveryError."""
+        config, server = self._context.config, self._server
+        try:
+            await aiosmtplib.send(
+                self.build_email(notification),
+                hostname=server.host,
+                port=server.port,
+                username=config.smtp_user or None,
+                password=config.smtp_password or None,
+                use_tls=server.port == SMTPS_PORT,
+                # Passwords and buyer addresses go to remote servers only over TLS. A server on the local network may
+                # have no TLS or a self-signed certificate.
+                start_tls=None if server.port == SMTPS_PORT or server.is_local else True,
+                validate_certs=not server.is_local,
+                timeout=SMTP_TIMEOUT_S,
+            )
+        except aiosmtplib.SMTPRecipientsRefused as error:
+            codes = sorted({refused.code for refused in error.recipients})
+            reason = f"an e-mail was not taken for its reader: {', '.join(map(str, codes))}"
+            raise NotificationDeliveryError(
+                reason, is_permanent=all(code in PERMANENT_SMTP_CODES for code in codes)
+            ) from None
+        except (aiosmtplib.SMTPException, OSError, ValueError) as error:
+            detail = f"{type(error).__name__} {getattr(error, 'code', '')}".strip()
+            raise NotificationDeliveryError(f"the server in 'smtp_server' has not taken an e-mail: {detail}") from None
+
+    def build_email(self, notification: OutgoingNotification) -> EmailMessage:
+        """Build the email for a notification."""
+        context = self._context
+        text: str = notification.body["text"]
+        message = EmailMessage()
+        message["From"] = formataddr((" ".join(context.config.name.split()), context.config.email))
+        message["To"] = notification.recipient or context.config.email
+        message["Subject"] = re.split(r"\s+https?://|\n", text, maxsplit=1)[0]
+        message["Date"] = formatdate(context.env.now_ms() / 1_000)
+        # Stable across retries so that recipients can deduplicate.
+        digest = hashlib.sha256(context.member_id + notification.notification_id.encode()).hexdigest()[:32]
+        message["Message-ID"] = f"<{digest}@{context.config.email.rpartition('@')[2]}>"
+        message["Auto-Submitted"] = "auto-generated"
+        message.set_content(f"{text}\n", cte="quoted-printable")  # accepted by every server
+        return message
+
+
+@dataclass(frozen=True, slots=True)
+class SmtpServer:
+    """Address of an SMTP server."""
+
+    host: str
+    port: int
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the server is on this machine or the local network."""
+        return is_private_host(self.host)
+
+
+def parse_smtp_server(config: NodeConfig) -> SmtpServer:
+    """Parse the `smtp_server` setting: "mail.example" or "mail.example:465"."""
+    host, _, port = config.smtp_server.rpartition(":")
+    return SmtpServer(host, int(port)) if host and port.isdigit() else SmtpServer(config.smtp_server, SMTP_PORT)
+
+
+def get_configured_channels(context: NodeContext, client: aiohttp.ClientSession) -> list[NotificationChannel]:
+    """Return the channels enabled in the settings."""
+    channels: list[NotificationChannel] = []
+    if context.config.webhook_url:
+        channels.append(WebhookChannel(context, client))
+    if context.config.smtp_server and context.config.email:
+        channels.append(EmailChannel(context))
+    return channels

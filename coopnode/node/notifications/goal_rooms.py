@@ -1,0 +1,107 @@
+"""Notifications about goal rooms and RFQ responses, for the operator and for guests.
+
+Notifications pass through third-party servers, so they name neither the topic nor the people and only link to the
+details.
+"""
+
+from __future__ import annotations
+
+from coopnode.common.config import is_email_address
+from coopnode.common.i18n import _
+from coopnode.core.context import NodeContext
+from coopnode.goal_rooms import guest_links, rfq_responses
+from coopnode.goal_rooms import notifications as room_notifications
+from coopnode.goal_rooms.notifications import RoomNotificationKind
+from coopnode.goal_rooms.service import MEMBER_SEAT
+from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import NotificationRow
+
+
+def is_room_or_rfq_notice(notice: NotificationRow) -> bool:
+    """Return whether a notice is about a goal room or an RFQ response rather than an order."""
+    return notice.side == rfq_responses.NOTIFICATION_SCOPE or notice.side.startswith(
+        room_notifications.NOTIFICATION_SCOPE
+    )
+
+
+def build_notification(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Build a notification. Returns None if the guest has lost access or the room was deleted."""
+    if notice.side == rfq_responses.NOTIFICATION_SCOPE:
+        return _build_rfq_notification(tx, context, notice, url)
+    membership, seat = (
+        context.require_membership(),
+        int(notice.side.removeprefix(room_notifications.NOTIFICATION_SCOPE) or MEMBER_SEAT),
+    )
+    recipient, page_url, link_label = "", f"{url}/own/rooms/{notice.thread_id.hex()}", _("More on your own node:")
+    if seat != MEMBER_SEAT:
+        guest = next(
+            (candidate for candidate in tx.goal_rooms.list_guests(notice.thread_id) if candidate.seat == seat), None
+        )
+        access_token = "" if guest is None else guest_links.decrypt_guest_token(context, guest)
+        if guest is None or not access_token or not is_email_address(guest.email):
+            return None
+        recipient, page_url = guest.email, f"{url}/room/{access_token}"
+        link_label = _("This is your way into the room. Show the link to nobody:")
+    elif not tx.goal_rooms.has_room(notice.thread_id):
+        return None
+    notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
+    body = {
+        "id": notification_id,
+        "kind": "room",
+        "text": f"{describe_update(notice.event_kind)}\n\n{link_label} {page_url}",
+        "coop": membership.roster.name,
+        "coop_id": membership.coop_id.hex(),
+        "member": context.member_id.hex(),
+        "room": notice.thread_id.hex(),
+        "step": notice.event_kind,
+        "at_ms": notice.at_ms,
+    }
+    return OutgoingNotification(notification_id, body, recipient)
+
+
+def _build_rfq_notification(
+    tx: Transaction, context: NodeContext, notice: NotificationRow, url: str
+) -> OutgoingNotification | None:
+    """Build the notification for an RFQ response. Returns None if the response was deleted."""
+    membership, response = context.require_membership(), tx.rfq_responses.get(notice.thread_id)
+    if response is None:
+        return None
+    notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
+    summary = _("Somebody has answered what you look for.")
+    body = {
+        "id": notification_id,
+        "kind": "wanted",
+        "text": f"{summary}\n\n{_('More on your own node:')} {url}/own/wanted",
+        "coop": membership.roster.name,
+        "coop_id": membership.coop_id.hex(),
+        "member": context.member_id.hex(),
+        "answer": notice.thread_id.hex(),
+        "step": notice.event_kind,
+        "at_ms": notice.at_ms,
+    }
+    return OutgoingNotification(notification_id, body)
+
+
+def describe_update(kind: str) -> str:
+    """Return a one-sentence summary of a room update."""
+    return {
+        RoomNotificationKind.INVITED: _("You are invited to a goal room."),
+        RoomNotificationKind.REMOVED: _("You take part in a goal room no more."),
+        RoomNotificationKind.PROPOSED: _("A goal and its measures wait for your signature."),
+        RoomNotificationKind.SIGNED: _("All have signed a goal and its measures."),
+        RoomNotificationKind.PROMISED: _("You are to deliver what was promised: say whether you do."),
+        RoomNotificationKind.TASK: _("You have a new task in a goal room."),
+        RoomNotificationKind.ISSUE: _("Something is wrong in a goal room."),
+        RoomNotificationKind.ORDER: _("There is a new order in a goal room."),
+        RoomNotificationKind.CHAT: _("Somebody has written in a goal room."),
+        RoomNotificationKind.CLOSED: _("The buyer has said how a goal has ended."),
+        RoomNotificationKind.TESTIMONIAL: _("A buyer has signed a reference for you."),
+        RoomNotificationKind.DUE: _("Something that you have taken on in a goal room is due within a day."),
+        RoomNotificationKind.EXPIRING: _(
+            "Something runs out soon: say whether you renew it, begin a new goal, or let it end."
+        ),
+        RoomNotificationKind.LINK: _("You have a new private link to your goal room. The old one has ended."),
+    }[RoomNotificationKind(kind)]

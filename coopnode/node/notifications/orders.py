@@ -1,0 +1,166 @@
+"""Order notifications for the node's operator and for guest buyers.
+
+Notifications pass through third-party servers, so they name neither the products nor the buyer and only link to the
+order. Goal room notifications are built in a separate module.
+"""
+
+from __future__ import annotations
+
+import json
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common import i18n
+from coopnode.common.config import is_email_address
+from coopnode.common.i18n import _
+from coopnode.core.context import NodeContext
+from coopnode.node.notifications import goal_rooms
+from coopnode.node.notifications.channels import OutgoingNotification
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.sales.orders import handlers as order_handlers
+from coopnode.sales.orders import labels as order_labels
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.sales.storefronts import licenses
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel, NotificationRow
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+
+MAX_NOTIFICATION_AGE_MS = 7 * DAY_MS
+"""Undelivered notifications older than this are dropped."""
+
+
+def get_due_notifications(
+    tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel
+) -> list[OutgoingNotification]:
+    """Return the order, goal room and license notifications not yet sent on this channel."""
+    if context.membership is None:
+        return []
+    catalog = CatalogReader(tx, context)
+    notifications = []
+    for notice in tx.notifications.list_undelivered(channel, context.env.now_ms() - MAX_NOTIFICATION_AGE_MS):
+        if goal_rooms.is_room_or_rfq_notice(notice):
+            notification = goal_rooms.build_notification(tx, context, notice, url)
+        elif notice.side == licenses.LICENSE_NOTIFICATION_SIDE:
+            notification = _build_license_notification(context, notice, url)
+        else:
+            order_row = tx.orders.get(notice.thread_id, notice.side)
+            notification = (
+                None if order_row is None else _build_order_notification(tx, context, notice, order_row, catalog, url)
+            )
+        if notification is not None:
+            notifications.append(notification)
+    return notifications
+
+
+def mark_sent(tx: Transaction, _: NodeContext, notification_id: str, channel: DeliveryChannel) -> None:
+    """Record that a notification was delivered."""
+    tx.notifications.mark_delivered(int(notification_id.partition(".")[0]), channel)
+
+
+def _build_order_notification(
+    tx: Transaction,
+    context: NodeContext,
+    notice: NotificationRow,
+    order_row: OrderRow,
+    catalog: CatalogReader,
+    url: str,
+) -> OutgoingNotification | None:
+    """Build an order notification. Returns None for a guest whose email address is no longer known."""
+    membership = context.require_membership()
+    recipient, page_url, language = (
+        "",
+        f"{url}/own/orders/{notice.thread_id.hex()}?side={notice.side}",
+        i18n.get_locale(),
+    )
+    if notice.side == GUEST_SIDE:
+        recipient, language = _get_guest_contact(tx, context, notice.thread_id)
+        access_token = order_notifications.get_access_token(tx, context, order_row.cart_id)
+        page_url = f"{url}/order/{access_token}" if access_token else ""
+        if not recipient:
+            return None
+        if notice.event_kind == order_notifications.OPT_IN_EVENT:
+            return _build_opt_in_request(context, notice, order_row, recipient, language, url)
+    with i18n.use_locale(language):
+        summary = order_labels.format_notification(
+            notice.event_kind,
+            order_notifications.get_order_side(notice.side),
+            number=order_row.number,
+            name=catalog.get_member_name(order_row.member_id),
+        )
+        link_label = (
+            _("Follow your order here, and show this link to nobody:") if recipient else _("More on your own node:")
+        )
+    notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
+    body = {
+        "id": notification_id,
+        "kind": "order",
+        "text": f"{summary}\n\n{link_label} {page_url}" if page_url else summary,
+        "coop": membership.roster.name,
+        "coop_id": membership.coop_id.hex(),
+        "member": context.member_id.hex(),
+        "order": notice.thread_id.hex(),
+        "number": order_row.number,
+        "side": notice.side,
+        "step": notice.event_kind,
+        "at_ms": notice.at_ms,
+    }
+    return OutgoingNotification(notification_id, body, recipient)
+
+
+def _build_license_notification(context: NodeContext, notice: NotificationRow, url: str) -> OutgoingNotification:
+    """Build the notification for a storefront license request or its rejection."""
+    membership = context.require_membership()
+    summary = {
+        licenses.REQUESTED: _("A member asks to show your goods in its storefront."),
+        licenses.DECLINED: _("A member has answered your wish to show its goods: not now."),
+    }[notice.event_kind]
+    body = {
+        "id": f"{notice.notification_id}.{notice.thread_id.hex()}",
+        "kind": "licence",
+        "text": f"{summary}\n\n{_('More on your own node:')} {url}/own/shops",
+        "coop": membership.roster.name,
+        "coop_id": membership.coop_id.hex(),
+        "member": context.member_id.hex(),
+        "step": notice.event_kind,
+        "at_ms": notice.at_ms,
+    }
+    return OutgoingNotification(str(body["id"]), body, "")
+
+
+def _build_opt_in_request(
+    context: NodeContext, notice: NotificationRow, order_row: OrderRow, recipient: str, language: str, url: str
+) -> OutgoingNotification | None:
+    """Build the email that asks a guest to confirm order updates. It contains no user-supplied text."""
+    if order_row.cart_id is None:
+        return None
+    membership = context.require_membership()
+    with i18n.use_locale(language):
+        lines = (
+            _("Do you want to hear of your order in the co-op {name}?", name=membership.roster.name),
+            _("Somebody has ordered there and given this e-mail address. If it was you, say yes on this page:"),
+            f"{url}/order/news/{order_notifications.make_opt_in_code(context, order_row.cart_id)}",
+            _("If it was not you, do nothing: you will hear no more of it."),
+        )
+    notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
+    return OutgoingNotification(
+        notification_id, {"id": notification_id, "kind": "reader", "text": "\n\n".join(lines)}, recipient
+    )
+
+
+def _get_guest_contact(tx: Transaction, context: NodeContext, thread_id: bytes) -> tuple[str, str]:
+    """Return a guest's email address and language."""
+    mailbox = MessageBox(tx, context)
+    order, price_limit = (
+        order_handlers.reduce_thread(mailbox.load_thread(thread_id)),
+        tx.orders.get_price_limit(thread_id),
+    )
+    if order is None:
+        return "", i18n.ENGLISH
+    customer = ({} if price_limit is None else json.loads(price_limit.private)) | order_handlers.load_customer(
+        mailbox, order
+    )
+    language = str((order.request or {}).get("language", ""))
+    email = str(customer.get("email", ""))  # untrusted input: must be a single address, not a list of recipients
+    return email if is_email_address(email) else "", i18n.find_supported_locale(
+        [language.partition("-")[0].lower()]
+    ) or i18n.ENGLISH

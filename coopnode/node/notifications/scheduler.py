@@ -1,0 +1,210 @@
+"""Notification scheduler: vote reminders for the operator, and order updates for operator and guests.
+
+Sending runs in the background and never blocks the node. Delivery is at least once: a notification is marked as sent
+after it is accepted, so a crash can repeat it with the same `id`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+import aiohttp
+
+from coopnode.common import i18n
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.governance import labels as governance_labels
+from coopnode.governance.alerts import get_alerts, get_term_end_warning
+from coopnode.governance.views import GovernanceView
+from coopnode.node.notifications import orders
+from coopnode.node.notifications.channels import (
+    NotificationChannel,
+    NotificationDeliveryError,
+    OutgoingNotification,
+    get_configured_channels,
+)
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.governance.state import CoopState
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel
+
+log = logging.getLogger(__name__)
+SENT_META_KEYS = {DeliveryChannel.WEBHOOK: "reminded", DeliveryChannel.EMAIL: "reminded by e-mail"}
+"""Keys in `meta` that hold the IDs of reminders already sent for open polls."""
+VOTES_POLL_INTERVAL_S, ORDERS_POLL_INTERVAL_S = 60.0, 5.0
+FIRST_RETRY_MS, MAX_RETRY_MS = 60_000, 3_600_000
+
+
+@dataclass(frozen=True, slots=True)
+class NotificationSource:
+    """A source of notifications, with its polling interval."""
+
+    get_due: Callable[[Transaction, NodeContext, str, DeliveryChannel], list[OutgoingNotification]]
+    mark_sent: Callable[[Transaction, NodeContext, str, DeliveryChannel], None]
+    poll_interval_s: float
+
+
+def get_due_reminders(
+    tx: Transaction, context: NodeContext, url: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
+) -> list[OutgoingNotification]:
+    """Return the unsent governance alerts and reminders for polls that the member has not voted in."""
+    membership = context.membership
+    if membership is None:
+        return []
+    sent = _get_sent_ids(tx, channel)
+    notifications = [alert for alert in _build_alerts(tx, context, url) if alert.notification_id not in sent]
+    for poll in GovernanceView(tx, context).list_awaiting_ballot():
+        soon_ms = poll["closes_ms"] - DAY_MS
+        kind, notification_id = "opened", f"{poll['id']}.opened"
+        if soon_ms > poll["opens_ms"] and context.env.now_ms() >= soon_ms:
+            # The ID includes the closing time, so an extended poll gets another reminder.
+            kind, notification_id = "closes_soon", f"{poll['id']}.{poll['closes_ms']}"
+        if notification_id in sent:
+            continue
+        deadline, vote_url = governance_labels.moment(poll["closes_ms"]), f"{url}/votes/{poll['id']}"
+        body = {
+            "id": notification_id,
+            "kind": kind,
+            "text": f"{membership.roster.name}: your vote on “{poll['title']}” is open until {deadline}. {vote_url}",
+            "coop": membership.roster.name,
+            "coop_id": membership.coop_id.hex(),
+            "member": context.member_id.hex(),
+            "proposal": poll["id"],
+            "title": poll["title"],
+            "effect": poll["effect"]["text"],
+            "opens_ms": poll["opens_ms"],
+            "closes_ms": poll["closes_ms"],
+        }
+        notifications.append(OutgoingNotification(notification_id, body))
+    return notifications
+
+
+def _build_alerts(tx: Transaction, context: NodeContext, url: str) -> Iterator[OutgoingNotification]:
+    """Yield alerts for key recovery requests against this member and for the end of the tellers' term."""
+    membership = context.require_membership()
+    text, until_ms = get_term_end_warning(membership.roster, context.env.now_ms()), membership.roster.elected_until_ms
+    if text is not None:
+        notification_id = f"{until_ms}.tellers"
+        common = {
+            "coop": membership.roster.name,
+            "coop_id": membership.coop_id.hex(),
+            "member": context.member_id.hex(),
+        }
+        yield OutgoingNotification(
+            notification_id, {"id": notification_id, "kind": "tellers", "text": f"{common['coop']}: {text}", **common}
+        )
+    for alarm in get_alerts(tx, context):
+        if alarm["proposal"] is not None:
+            notification_id = f"{alarm['proposal']}.alarm"
+            body = {
+                "id": notification_id,
+                "kind": "alarm",
+                "text": f"{membership.roster.name}: {alarm['text']} {url}/votes/{alarm['proposal']}",
+                "coop": membership.roster.name,
+                "coop_id": membership.coop_id.hex(),
+                "member": context.member_id.hex(),
+                "proposal": alarm["proposal"],
+            }
+            yield OutgoingNotification(notification_id, body)
+
+
+def mark_reminder_sent(
+    tx: Transaction, context: NodeContext, notification_id: str, channel: DeliveryChannel = DeliveryChannel.WEBHOOK
+) -> None:
+    """Record that a reminder was sent, and drop the records of finished polls."""
+    state = context.require_membership().roster
+    current = {sent_id for sent_id in _get_sent_ids(tx, channel) if _is_current(tx, state, sent_id)}
+    tx.meta.set(SENT_META_KEYS[channel], " ".join(sorted(current | {notification_id})).encode())
+
+
+def _is_current(tx: Transaction, state: CoopState, notification_id: str) -> bool:
+    """Return whether a reminder's subject is still active or pending."""
+    subject, _, kind = notification_id.partition(".")
+    if kind == "tellers":
+        return subject == str(state.elected_until_ms)
+    return bytes.fromhex(subject) in state.polls or tx.gossip_items.contains(bytes.fromhex(subject))
+
+
+def _get_sent_ids(tx: Transaction, channel: DeliveryChannel) -> set[str]:
+    return set((tx.meta.get(SENT_META_KEYS[channel]) or b"").decode().split())
+
+
+VOTE_SOURCE = NotificationSource(get_due_reminders, mark_reminder_sent, VOTES_POLL_INTERVAL_S)
+ORDER_SOURCE = NotificationSource(orders.get_due_notifications, orders.mark_sent, ORDERS_POLL_INTERVAL_S)
+
+
+async def run_notification_scheduler(node: NodeRuntime, poll_interval_s: float | None = None) -> None:
+    """Send due notifications on all configured channels until cancelled. Returns at once if there are none."""
+    jar = aiohttp.DummyCookieJar()
+    # Separate tasks, so a slow server does not delay other channels.
+    async with aiohttp.ClientSession(cookie_jar=jar) as client, asyncio.TaskGroup() as group:
+        for channel in get_configured_channels(node.context, client):
+            for source in (VOTE_SOURCE, ORDER_SOURCE):
+                interval_s = source.poll_interval_s if poll_interval_s is None else poll_interval_s
+                group.create_task(_run_channel(node, channel, source, interval_s))
+
+
+async def _run_channel(
+    node: NodeRuntime, channel: NotificationChannel, source: NotificationSource, poll_interval_s: float
+) -> None:
+    retries: dict[str, tuple[int, int]] = {}
+    while not _is_cancelling():
+        try:
+            await _send_due(node, channel, source, retries)
+        except Exception:  # notification failures must not stop the node
+            log.exception("looking for news to tell failed")
+        await asyncio.sleep(0 if _is_cancelling() else poll_interval_s)
+
+
+def _is_cancelling() -> bool:
+    """Return whether this task was cancelled. Before Python 3.12, aiosmtplib can swallow a cancellation."""
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0
+
+
+async def _send_due(
+    node: NodeRuntime, channel: NotificationChannel, source: NotificationSource, retries: dict[str, tuple[int, int]]
+) -> None:
+    """Send due notifications. `retries` maps failed IDs to their next attempt time and backoff."""
+    context = node.context
+    with i18n.use_locale(context.config.language):
+        notifications = await node.read(
+            source.get_due, context, context.config.public_url.rstrip("/") or node.url, channel.kind
+        )
+    for notification in notifications:
+        now_ms = context.env.monotonic_ms()
+        next_ms, wait_ms = retries.get(notification.notification_id, (now_ms, FIRST_RETRY_MS))
+        if now_ms < next_ms or _is_cancelling():
+            continue
+        try:
+            await channel.send(notification)
+        except NotificationDeliveryError as error:
+            log.warning("news was not told: %s", error)
+            if not error.is_permanent:
+                retries[notification.notification_id] = now_ms + wait_ms, min(2 * wait_ms, MAX_RETRY_MS)
+                continue
+        retries.pop(notification.notification_id, None)
+        await node.write(source.mark_sent, context, notification.notification_id, channel.kind)
+
+
+async def send_test_notification(node: NodeRuntime) -> list[Json]:
+    """Send the operator a test notification on each channel and return the result for each."""
+    context, results = node.context, []
+    membership = context.require_membership()
+    with i18n.use_locale(context.config.language):
+        text = i18n._("{name}: this is how you hear of votes and orders.", name=context.config.name)
+    body = {"kind": "test", "text": text, "coop": membership.roster.name, "member": context.member_id.hex()}
+    async with aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as client:
+        for channel in get_configured_channels(context, client):
+            notification_id = f"{context.env.now_ms()}.test"
+            try:
+                await channel.send(OutgoingNotification(notification_id, {"id": notification_id, **body}))
+                failure = ""
+            except NotificationDeliveryError as error:
+                failure = str(error)
+            results.append({"way": channel.kind.value, "why": failure})
+    return results

@@ -1,0 +1,58 @@
+"""Periodic background tasks: update the treasury totals and countersign office records.
+
+Work is done in small batches so that it never blocks the writer, and is redone if lost in a crash.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable
+from typing import Any, Protocol
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.governance import countersignatures
+from coopnode.storage import StorageUnavailableError, Transaction
+from coopnode.treasury import totals
+
+log = logging.getLogger(__name__)
+IDLE_INTERVAL_S, BUSY_INTERVAL_S = 30.0, 0.2
+COUNTERSIGN_INTERVAL_S = 300.0
+MAX_MEMBERS_PER_BATCH = 10
+"""Members whose totals are updated in one transaction, which takes about 50 ms."""
+
+
+class PeriodicTaskHost(Protocol):
+    """The part of the node runtime that periodic tasks use."""
+
+    @property
+    def context(self) -> NodeContext:
+        """The node context."""
+
+    async def write_without_sync(self, function: Callable[[Transaction], int]) -> int:
+        """Write data that can be recomputed, without waiting for fsync."""
+
+    async def run_action(self, action: Callable[[Transaction], tuple[Any, PostCommit]]) -> Any:
+        """Run an action as this member."""
+
+
+async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
+    """Update totals from members' trade records and countersign periodically. Runs forever."""
+    context, since_countersign_s = host.context, COUNTERSIGN_INTERVAL_S
+    while True:
+        delay_s = IDLE_INTERVAL_S
+        try:
+            if await host.write_without_sync(
+                lambda tx: totals.update_stored_totals(tx, context, MAX_MEMBERS_PER_BATCH)
+            ):
+                delay_s = BUSY_INTERVAL_S
+            if since_countersign_s >= COUNTERSIGN_INTERVAL_S:
+                since_countersign_s = 0.0
+                await host.run_action(lambda tx: (None, countersignatures.countersign_ended_terms(tx, context)))
+        except StorageUnavailableError:
+            raise  # the supervisor retries once there is disk space
+        except Exception:  # data from other members must not crash the node
+            log.exception("upkeep failed")
+        since_countersign_s += delay_s
+        await sleep(delay_s)

@@ -1,0 +1,85 @@
+"""The list of features: every RPC operation that a node serves."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from coopnode.common.rpc import RpcRequest
+from coopnode.core.rpc import RpcOperation
+from coopnode.goal_rooms import calendar as room_calendar
+from coopnode.goal_rooms import export as room_export
+from coopnode.goal_rooms import guests as room_guests
+from coopnode.goal_rooms import handlers as room_handlers  # noqa: F401
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms import orders as room_orders
+from coopnode.goal_rooms import renewals as room_renewals  # noqa: F401
+from coopnode.goal_rooms import rfq_responses, testimonial_operations
+from coopnode.governance import brands, guides
+from coopnode.governance import operations as governance_operations
+from coopnode.governance.members import founding, keys
+from coopnode.governance.members import operations as member_operations
+from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory import reorder
+from coopnode.inventory.exporters import operations as export_operations
+from coopnode.inventory.feeds import operations as feed_operations
+from coopnode.inventory.importers import operations as import_operations
+from coopnode.inventory.importers import round_trip
+from coopnode.node import backup_operations
+from coopnode.sales.discounts import operations as discount_operations
+from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.orders import (
+    commissions,  # noqa: F401
+    pick_lists,
+)
+from coopnode.sales.orders import handlers as order_handlers  # noqa: F401
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping import pickup_operations
+from coopnode.sales.storefronts import earnings, licenses, sections
+from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.shopping import operations as shopping_operations
+from coopnode.shopping import rfq_operations
+from coopnode.treasury import operations as treasury_operations
+
+OPERATIONS: Mapping[type[RpcRequest[Any]], RpcOperation] = {
+    operation.request_type: operation
+    for operation in (
+        *room_calendar.OPERATIONS,
+        *room_export.OPERATIONS,
+        *room_guests.OPERATIONS,
+        *room_operations.OPERATIONS,
+        *room_orders.OPERATIONS,
+        *rfq_responses.OPERATIONS,
+        *testimonial_operations.OPERATIONS,
+        *brands.OPERATIONS,
+        *guides.OPERATIONS,
+        *founding.OPERATIONS,
+        *keys.OPERATIONS,
+        *member_operations.OPERATIONS,
+        *governance_operations.OPERATIONS,
+        *export_operations.OPERATIONS,
+        *feed_operations.OPERATIONS,
+        *import_operations.OPERATIONS,
+        *round_trip.OPERATIONS,
+        *inventory_operations.OPERATIONS,
+        *reorder.OPERATIONS,
+        *backup_operations.OPERATIONS,
+        *discount_operations.OPERATIONS,
+        *group_buy_operations.OPERATIONS,
+        *invoice_operations.OPERATIONS,
+        *order_operations.OPERATIONS,
+        *pick_lists.OPERATIONS,
+        *shipping_operations.OPERATIONS,
+        *pickup_operations.OPERATIONS,
+        *earnings.OPERATIONS,
+        *licenses.OPERATIONS,
+        *storefront_operations.OPERATIONS,
+        *sections.OPERATIONS,
+        *shopping_operations.OPERATIONS,
+        *rfq_operations.OPERATIONS,
+        *treasury_operations.OPERATIONS,
+    )
+}
+"""The operations that run in a single transaction, by request type."""

@@ -1,0 +1,491 @@
+"""The node runtime: wires the components together and owns their threads.
+
+One writer thread runs all write transactions, including validation, and feeds the search index. Reader threads serve
+queries, and the event loop only does I/O. Data is always made durable before peers are told.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import Counter
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
+from dataclasses import dataclass
+from functools import partial
+from typing import Concatenate, ParamSpec, TypeVar
+
+import aiohttp
+
+from coopnode.catalog.change_feed import ChangeFeed
+from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.common.replica_config import ReplicaScope
+from coopnode.common.rpc import ResultT, RpcRequest
+from coopnode.core.context import NodeContext
+from coopnode.core.ingest.pipeline import IngestResult
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.publisher import PublisherPhase
+from coopnode.inventory import image_gc
+from coopnode.inventory.feeds import FeedScheduler
+from coopnode.node import (
+    disk_full,
+    periodic_tasks,
+    registry,
+)
+from coopnode.p2p.address_policy import filter_advertised_urls
+from coopnode.p2p.anti_entropy import AntiEntropy
+from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.dialer import PeerDialer
+from coopnode.p2p.join import poll_for_admission
+from coopnode.p2p.mdns import MdnsDiscovery
+from coopnode.p2p.messaging import recovery
+from coopnode.p2p.messaging.delivery import MessageDeliveryService
+from coopnode.p2p.messaging.transport import MessageTransport
+from coopnode.p2p.peer_bans import PeerBanList
+from coopnode.p2p.query_forwarding import QueryForwarder, load_invitation_urls
+from coopnode.p2p.quota_throttle import QuotaThrottle
+from coopnode.p2p.service import GossipService, IncomingItem
+from coopnode.p2p.sync.retention import find_lagging_heads, trim_replicas
+from coopnode.p2p.sync.scheduler import SyncScheduler
+from coopnode.p2p.sync.trie_sync import StagedListingChunk, StreamSyncResult
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.overlay import is_full_mesh
+from coopnode.storage import StorageError, StorageUnavailableError, Transaction
+
+P = ParamSpec("P")
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+READER_THREADS = 2
+TICK_INTERVAL_S = 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class _IngestBatch:
+    """Incoming items queued for the writer."""
+
+    items: Sequence[IncomingItem]
+    source: PeerConnection | None
+    pushed: bool
+    future: asyncio.Future[list[IngestResult]]
+
+
+class NodeRuntime:
+    """A member's running node. `url` is set between `start` and `stop`."""
+
+    def __init__(self, context: NodeContext, indexer: SearchIndexer | None = None) -> None:
+        self.context = context
+        self.indexer = indexer or SearchIndexer(context.data_dir.index, context.database)
+        self.recent_changes = ChangeFeed(f"{context.env.now_ms():x}")
+        self.sync_scheduler = SyncScheduler(self)
+        self.throttle = QuotaThrottle(self)
+        self.peer_bans = PeerBanList(self)
+        self.gossiper = GossipService(self)
+        self.forwarder = QueryForwarder(self, "")
+        self.feeds = FeedScheduler(self)
+        self.caller = MessageTransport("")
+        self.delivery_loop = MessageDeliveryService(self, self.caller)
+        self.url = ""
+        self.failed: asyncio.Future[None] | None = None
+        self._writer = ThreadPoolExecutor(1, "writer")
+        self._readers = ThreadPoolExecutor(READER_THREADS, "reader")
+        self._incoming: list[_IngestBatch] = []
+        self._batch_due = asyncio.Event()
+        self._tick_rescheduled = asyncio.Event()
+        self._tasks: list[asyncio.Task[None]] = []
+        self._address_tasks: set[asyncio.Future[None]] = set()
+        self._client: aiohttp.ClientSession | None = None
+        self._dialer: PeerDialer | None = None
+        self._discovery: MdnsDiscovery | None = None
+
+    # Lifecycle
+
+    async def start(self, url: str) -> None:
+        """Start gossip and the background tasks. The HTTP server must already be listening at `url`."""
+        self.url = url
+        self.failed = asyncio.get_running_loop().create_future()
+        self._client = aiohttp.ClientSession()
+        self._dialer = PeerDialer(self.context, self.gossiper, next(iter(self.contact_urls), url))
+        self._dialer.own_urls.add(url)
+        self._dialer.get_banned_peers = self.peer_bans.get_active_bans
+        self.forwarder = QueryForwarder(self, next(iter(self.contact_urls), url))
+        self.caller.own_url = next(iter(self.contact_urls), url)
+        anti_entropy = AntiEntropy(self.context, self.gossiper, self._dialer.visit)
+        await self.indexer.start(self._run_on_writer)
+        await self._trim_replica()
+        for name, work in (
+            ("batches", self._run_ingest_loop),
+            ("look", self._run_tick_loop),
+            ("throttle", self.throttle.run),
+            ("tree", self.gossiper.broadcaster.run_timer),
+            ("dial", self._dialer.run),
+            ("anti-entropy", anti_entropy.run),
+            ("join", partial(poll_for_admission, self, self._client)),
+            ("feeds", self.feeds.run_forever),
+            ("letters", self.delivery_loop.run),
+            ("pictures", partial(image_gc.run_image_gc, self)),
+            ("upkeep", partial(periodic_tasks.run_periodic_tasks, self)),
+            ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
+        ):
+            task = asyncio.create_task(disk_full.retry_on_disk_error(work), name=name)
+            task.add_done_callback(self._on_task_done)
+            self._tasks.append(task)
+        await self.start_coop_services()
+
+    async def disconnect_peers(self) -> None:
+        """Disconnect from peers and end long polls, while still serving buyers."""
+        self.recent_changes.close()
+        if self._discovery is not None:
+            await self._discovery.stop()
+        if self._dialer is not None:
+            await self._dialer.stop()
+        await self.gossiper.stop()
+
+    async def stop(self) -> None:
+        """Disconnect, finish pending writes and release all resources."""
+        await self.disconnect_peers()
+        await self.peer_bans.stop()
+        await self.sync_scheduler.stop()
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        if self._client is not None:
+            await self._client.close()
+        await self.indexer.stop()
+        self._writer.shutdown()
+        self._readers.shutdown()
+        self.context.database.close()
+
+    async def start_coop_services(self) -> None:
+        """Start the activities that require a co-op, such as sync and discovery. Idempotent."""
+        await self.run_action(lambda tx: (None, self.context.process_pending(tx)))
+        invited = await self.read(load_invitation_urls)
+        self.caller.invitation_urls = invited
+        await self.delivery_loop.announce(filter_advertised_urls(self.contact_urls, invited))
+        membership = self.context.membership
+        if membership is None or not self.context.is_member:
+            return
+        for head in list(self.context.publisher.recovery_targets.values()):
+            self.sync_scheduler.schedule(head, None)
+        if self._discovery is None and self.context.config.discovery:
+            self._discovery = MdnsDiscovery(
+                membership.coop_id, self.context.member_id, self.url, self._on_peer_discovered
+            )
+            await self._discovery.start()
+
+    @property
+    def contact_urls(self) -> list[str]:
+        """The URLs advertised to peers; empty if the node only dials out."""
+        if self.context.config.hosting_url:
+            return []
+        if self.context.config.public_url:
+            return [self.context.config.public_url]
+        return [] if self.url.startswith(("http://0.0.0.0:", "http://[::]:")) else [self.url]
+
+    @property
+    def local_url(self) -> str:
+        """The URL at which this machine reaches the node."""
+        return self.url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:")
+
+    # Transactions
+
+    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run `function` in a write transaction. Raises its exceptions, and StorageError."""
+        return await self._run_on_writer(lambda: self.context.write(function, *args, **kwargs))
+
+    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run `function` in a read snapshot on a reader thread, with the current locale."""
+        run, call_context = asyncio.get_running_loop().run_in_executor, copy_context()
+        return await run(
+            self._readers, lambda: call_context.run(lambda: self.context.database.read(function, *args, **kwargs))
+        )
+
+    async def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an RPC operation in one transaction, followed by its post-commit work."""
+        operation = registry.OPERATIONS[type(request)]
+        result: ResultT
+        if operation.is_read_only:
+            result, _ = await self.read(operation.run, self.context, request)
+        else:
+            result = await self.run_action(lambda tx: operation.run(tx, self.context, request))
+        return result
+
+    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
+        """Run an action in a write transaction, then its post-commit work."""
+        result, post_commit = await self.write(action)
+        await self.run_post_commit(post_commit, None)
+        return result
+
+    async def run_post_commit(
+        self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool = False
+    ) -> None:
+        """Broadcast, sync and index after a committed transaction."""
+        if post_commit.published:  # the high-water mark must be durable before any head is sent
+            await self._run_on_writer(self.context.mark_announced, post_commit)
+        if self.context.publish_due_ms is not None or self.context.consensus_due_ms is not None:
+            self._tick_rescheduled.set()
+        self.relay_items(self.throttle.charge_authors(post_commit, source, pushed=pushed), source, pushed=pushed)
+        for published in post_commit.published:
+            self.indexer.submit_change(published.head.stream, published.changed, published.change_seq)
+            self.recent_changes.record_change(published.head.stream, published.changed)
+        if post_commit.has_outgoing_messages:
+            self.delivery_loop.wake()
+        if post_commit.has_sales_to_report:
+            self.feeds.wake()
+        if post_commit.recovery_requests:
+            await self.run_action(
+                lambda tx: (None, recovery.serve_recovery_requests(tx, self.context, post_commit.recovery_requests))
+            )
+        if any(item.kind is ItemKind.STATEMENT for item in post_commit.items):
+            await self._update_scope()
+        if post_commit.roster_changed:
+            self.recent_changes.record_block(self.context.require_membership().roster.slot)
+            log.info("the minute book is at page %d now", self.context.require_membership().roster.slot)
+            await self.start_coop_services()
+            await self.gossiper.broadcast_status()
+            if self._dialer is not None:
+                self._dialer.wake()
+
+    def relay_items(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> None:
+        """Broadcast items to peers and schedule a sync for new heads."""
+        self.gossiper.broadcaster.broadcast(post_commit, source, pushed=pushed)
+        for head in post_commit.heads:
+            self.sync_scheduler.schedule(head, source)
+
+    def skip_item(self, item_id: bytes) -> None:
+        """Mark an item as received but not relayed, so the broadcast tree does not wait for it."""
+        self.gossiper.broadcaster.skip_item(item_id)
+
+    async def ingest_items(
+        self, items: Sequence[IncomingItem], source: PeerConnection | None, *, pushed: bool = False
+    ) -> list[IngestResult]:
+        """Validate and store items, sharing one commit with other concurrent arrivals."""
+        future: asyncio.Future[list[IngestResult]] = asyncio.get_running_loop().create_future()
+        self._incoming.append(_IngestBatch(items, source, pushed, future))
+        self._batch_due.set()
+        results = await future
+        if source is not None:
+            self.peer_bans.check_results(source, items, results)
+        return results
+
+    async def _run_ingest_loop(self) -> None:
+        while True:
+            await self._batch_due.wait()
+            self._batch_due.clear()
+            batch, self._incoming = self._incoming, []
+            if not batch:
+                continue
+            try:
+                batch_results = await self.write(_ingest_batches, self.context, [entry.items for entry in batch])
+            except Exception as error:
+                for entry in batch:
+                    if not entry.future.done():
+                        entry.future.set_exception(error)
+                if isinstance(error, StorageError):
+                    raise
+                continue
+            for entry, (results, post_commit) in zip(batch, batch_results, strict=True):
+                if not entry.future.done():
+                    entry.future.set_result(results)
+                try:
+                    await self.run_post_commit(post_commit, entry.source, pushed=entry.pushed)
+                except (
+                    StorageUnavailableError
+                ) as error:  # the batch is committed, so the remaining callers still need their results
+                    log.warning("%s", error)
+
+    # Host interface for gossip and sync
+
+    async def import_blocks(self, blocks: Sequence[bytes], identity_statements: Sequence[bytes]) -> None:
+        """Apply finalized blocks. Raises ProtocolError at the first invalid one, keeping those before it."""
+        post_commit, error = await self.write(self.context.import_blocks, blocks, identity_statements)
+        await self.run_post_commit(post_commit, None)
+        if error is not None:
+            raise error
+
+    async def record_peer_synced(self, member_id: bytes) -> None:
+        """Record that a peer reported its view of our stream, which may unblock publishing."""
+
+        def record_response(tx: Transaction) -> tuple[None, PostCommit]:
+            self.context.publisher.record_peer_synced(tx, member_id, self.context.membership)
+            return None, self.context.process_pending(tx)
+
+        previous_phase = self.context.publisher.phase
+        await self.run_action(record_response)
+        if previous_phase is not PublisherPhase.READY and self.context.publisher.phase is PublisherPhase.READY:
+            log.info("enough members have answered: publishing")
+            await self.start_coop_services()
+
+    async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
+        """Stop publishing because a duplicate node with this `instance` was detected."""
+        if self.context.publisher.phase is not PublisherPhase.HALTED:
+            log.warning("publishing has stopped: %s", reason)
+        await self.write(self.context.publisher.halt, reason, instance)
+
+    async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
+        """Ingest a head from a response. Return it if it is the latest and may be fetched."""
+        head = catalog_head.decode_head(data)
+        await self.ingest_items([(ItemKind.HEAD, data)], connection)
+        is_stored = await self.read(lambda tx: tx.gossip_items.contains(head.head_id))
+        return head if is_stored and self.throttle.can_fetch(head) else None
+
+    def can_fetch(self, head: SignedHead) -> bool:
+        """Return whether the data behind `head` may be fetched now."""
+        return self.throttle.can_fetch(head)
+
+    @property
+    def scope(self) -> ReplicaScope:
+        """The replication scope."""
+        return self.context.scope
+
+    def get_connections(self) -> dict[bytes, PeerConnection]:
+        """Return the open connections by member ID."""
+        return self.gossiper.get_connections()
+
+    def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
+        """Return the connections in the order in which to request a stream from them.
+
+        The author comes first in a small co-op. In a large one it comes last, to avoid a thundering herd, after the
+        offering peers and the rest in random order. Full replicas precede scoped ones, light replicas are asked only
+        for their own stream, and silent peers come last.
+        """
+        connections = self.gossiper.get_connections()
+        own = [connections[author]] if author in connections else []
+        others = [connections[peer] for peer in self.context.env.shuffle(sorted(connections))]
+        candidates = [
+            connection
+            for connection in dict.fromkeys([*providers, *others])
+            if connection.replica is not ReplicaMode.LIGHT
+        ]
+        candidates = [
+            candidate
+            for candidate in sorted(candidates, key=lambda connection: connection.replica is not ReplicaMode.FULL)
+            if candidate not in own
+        ]
+        is_small_coop = is_full_mesh(len(self.context.require_membership().roster.current))
+        order = [*own, *candidates] if is_small_coop else [*candidates, *own]
+        return sorted(order, key=lambda connection: connection.session.is_unresponsive)
+
+    def start_preindexing(self, stream: StreamId) -> None:
+        """Prepare to index a stream during its initial sync."""
+        self.indexer.begin_preindexing(stream)
+
+    async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
+        """Store verified chunks and index their listings early, in one call on the writer thread."""
+
+        def stage_and_index() -> None:
+            staged = self.context.database.write_unsynced(function)  # chunks lost in a power failure are fetched again
+            self.indexer.preindex_chunks(stream, ((entry.chunk_id, entry.chunk) for entry in staged))
+
+        await self._run_on_writer(stage_and_index)
+
+    async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
+        """Run a write transaction without waiting for fsync. A power failure may undo it."""
+        return await self._run_on_writer(self.context.database.write_unsynced, function)
+
+    async def _run_on_writer(self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run `function` on the writer thread, outside a transaction."""
+        run, call_context = asyncio.get_running_loop().run_in_executor, copy_context()
+        return await run(self._writer, lambda: call_context.run(lambda: function(*args, **kwargs)))
+
+    async def on_stream_synced(self, result: StreamSyncResult) -> None:
+        """Index a newly synced state, and resume publishing if it is our own."""
+        self.indexer.submit_change(result.stream, result.changed, result.change_seq)
+        self.recent_changes.record_change(result.stream, result.changed)
+        if result.stream.member_id == self.context.member_id:
+
+            def resume_publishing(tx: Transaction) -> tuple[None, PostCommit]:
+                self.context.publisher.on_own_stream_synced(tx, self.context.membership)
+                return None, self.context.process_pending(tx)
+
+            await self.run_action(resume_publishing)
+
+    # Internals
+
+    async def _run_tick_loop(self) -> None:
+        """Periodically retry deferred heads and record verified and rejected addresses."""
+        while True:
+            self._tick_rescheduled.clear()
+            try:
+                async with asyncio.timeout(self._get_tick_delay_s()):
+                    await self._tick_rescheduled.wait()
+                continue
+            except TimeoutError:
+                pass
+            if self.context.membership is None:
+                continue
+            await self.run_action(lambda tx: (None, self.context.process_pending(tx)))
+            await self._update_scope()
+            verified, self.gossiper.verified_addresses = self.gossiper.verified_addresses, []
+            rejections = Counter[str]()
+            if self._dialer is not None:
+                rejections, self._dialer.rejections = self._dialer.rejections, rejections
+            if verified or rejections:
+                await self.write(_record_dial_results, verified, rejections, self.context.env.now_ms())
+
+    def _get_tick_delay_s(self) -> float:
+        now_ms = self.context.env.monotonic_ms()
+        due_ms = (
+            deadline_ms
+            for deadline_ms in (self.context.publish_due_ms, self.context.consensus_due_ms)
+            if deadline_ms is not None
+        )
+        return min([TICK_INTERVAL_S, *(max(0.01, (deadline_ms - now_ms) / 1000) for deadline_ms in due_ms)])
+
+    async def _update_scope(self) -> None:
+        """Re-resolve `replica_members` after a member joins or is renamed, then sync or drop data."""
+        if not self.context.config.replica_members:
+            return
+        if await self.write(self.context.resolve_scope):
+            await self._trim_replica()
+            for head in await self.read(find_lagging_heads, self.context.scope):
+                self.sync_scheduler.schedule(head, None)
+
+    async def _trim_replica(self) -> None:
+        """Drop out-of-scope data from the database and index, and reclaim the disk space."""
+        dropped = await self.write(trim_replicas, self.context.scope)
+        for change in dropped:
+            self.indexer.submit_change(change.stream, change.changed, change.change_seq)
+        if dropped:
+            try:
+                await self._run_on_writer(self.context.database.vacuum)
+            except StorageError as error:
+                # Shrinking temporarily needs extra space. Free pages are reused even if it fails.
+                log.warning("the space of what was dropped could not be given back: %s", error)
+
+    def _on_peer_discovered(self, url: str, member_id: bytes) -> None:
+        """Handle an address found by zeroconf."""
+        if self.failed is not None and not self.failed.done() and member_id != self.context.member_id:
+            task = asyncio.ensure_future(self._save_discovered_address(url, member_id))
+            self._address_tasks.add(task)
+            task.add_done_callback(self._address_tasks.discard)
+
+    async def _save_discovered_address(self, url: str, member_id: bytes) -> None:
+        await self.write(lambda tx: tx.peers.add_address(url, member_id, "zeroconf"))
+        if self._dialer is not None:
+            self._dialer.wake()
+
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
+        if task.cancelled() or self.failed is None or self.failed.done():
+            return
+        error = task.exception() or RuntimeError(f"the task '{task.get_name()}' ended")
+        log.error("the node cannot go on: %s", error)
+        self.failed.set_exception(error)
+
+
+def _ingest_batches(
+    tx: Transaction, context: NodeContext, batches: list[Sequence[IncomingItem]]
+) -> list[tuple[list[IngestResult], PostCommit]]:
+    return [context.ingest_items(tx, items) for items in batches]
+
+
+def _record_dial_results(
+    tx: Transaction, verified: list[tuple[str, bytes]], rejections: Counter[str], now_ms: int
+) -> None:
+    for url, member_id in verified:
+        tx.peers.record_handshake(url, member_id, now_ms)
+    for reason in rejections.elements():
+        tx.meta.record_rejection("address", reason, now_ms)

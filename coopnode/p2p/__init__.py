@@ -1,0 +1,1 @@
+"""Peer-to-peer networking: discovery, connections, gossip and catalog sync."""

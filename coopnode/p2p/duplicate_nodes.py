@@ -1,0 +1,111 @@
+"""Detect two live nodes of the same member, for example after a disk was cloned.
+
+A second instance may just be a restart, so the older connection is pinged first. A node halts only on a proof signed by
+the duplicate; otherwise one malicious peer could stop every shop. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterable
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
+
+from coopnode.core.context import NodeContext
+from coopnode.p2p.connection import PeerConnection
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.p2p import duplicate_nodes
+from coopnode.protocol.p2p.messages import DuplicateNodeMessage, PingMessage, PongMessage
+from coopnode.storage import Transaction, run_history
+
+P = ParamSpec("P")
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+PROBE_TIMEOUT_S = 5.0
+"""How long the older connection of a member has to answer a ping."""
+
+
+class DuplicateNodeHost(Protocol):
+    """Node services that duplicate detection needs."""
+
+    @property
+    def context(self) -> NodeContext:
+        """The node context."""
+
+    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* on a reader thread."""
+
+    async def halt_publishing(self, reason: str, instance: bytes) -> None:
+        """Stop publishing because of the duplicate node *instance*."""
+
+
+class DuplicateNodeDetector:
+    """Keeps one connection per member and handles reports of our own duplicates."""
+
+    def __init__(self, host: DuplicateNodeHost) -> None:
+        self._host = host
+        self._pongs: dict[int, asyncio.Event] = {}
+
+    async def resolve_duplicates(self, connection: PeerConnection, others: Iterable[PeerConnection]) -> bool:
+        """Handle a second connection, a restart or a duplicate node; return whether *connection* stays open."""
+        for other in others:
+            if other is connection or other.peer != connection.peer or not other.is_open:
+                continue
+            if other.instance == connection.instance:
+                # Simultaneous dial: keep the connection opened by the lower member ID.
+                has_lower_id = self._host.context.member_id < (connection.peer or b"")
+                loser = connection if (connection.url is not None) != has_lower_id else other
+                loser.close(None, "there is a link already")
+                return loser is not connection
+            if await self.is_alive(other):
+                log.warning("two live nodes speak for member %s", (connection.peer or b"").hex())
+                for recipient, duplicate in ((connection, other), (other, connection)):
+                    recipient.send(
+                        DuplicateNodeMessage(
+                            duplicate.instance or bytes(run_history.ID_BYTES), duplicate.session.handshake_proof
+                        )
+                    )
+                return True
+            other.close(RejectionReason.TIMED_OUT, "another run of this node has come")
+        return True
+
+    async def is_alive(self, connection: PeerConnection) -> bool:
+        """Ping a peer and return whether it answers this ping in time."""
+        nonce = int.from_bytes(self._host.context.env.random_bytes(6), "big")
+        pong_received = self._pongs[nonce] = asyncio.Event()
+        connection.send(
+            PingMessage(nonce)
+        )  # a fresh nonce, since a pong to an older ping may still arrive from a dead instance
+        try:
+            async with asyncio.timeout(PROBE_TIMEOUT_S):
+                return await pong_received.wait()
+        except TimeoutError:
+            return False
+        finally:
+            del self._pongs[nonce]
+
+    def handle_pong(self, pong: PongMessage) -> None:
+        """Complete the liveness check that this pong answers."""
+        if pong.nonce in self._pongs:
+            self._pongs[pong.nonce].set()
+
+    async def handle_report(self, connection: PeerConnection, report: DuplicateNodeMessage) -> None:
+        """Stop publishing if a peer proves that another live node has signed with our key."""
+        context = self._host.context
+        try:
+            instance = duplicate_nodes.verify_duplicate_proof(
+                report.proof, context.require_membership().coop_id, context.keys.identity
+            )
+        except ProtocolError as error:
+            log.info("%r says that this node has a twin, and does not show it: %s", connection, error)
+            return
+        # Ignore our own earlier instances, whose signatures anyone may have saved. Count each duplicate only once, or a
+        # late or replayed proof would undo every takeover.
+        if instance not in await self._host.read(_load_known_instances):
+            await self._host.halt_publishing("another node of this member is connected to the others", instance)
+
+
+def _load_known_instances(tx: Transaction) -> set[bytes]:
+    return run_history.get_recorded_ids(tx.meta, run_history.RUN_IDS_KEY) | run_history.get_recorded_ids(
+        tx.meta, run_history.DUPLICATE_RUN_IDS_KEY
+    )

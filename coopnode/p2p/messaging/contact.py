@@ -1,0 +1,68 @@
+"""The messaging fields of contact statements: addresses, encryption key and relays.
+
+Relays are chosen by rendezvous hashing, which spreads members over all eligible relays and keeps choices stable when
+members join.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from typing import Any
+
+from coopnode.core.context import NodeContext
+from coopnode.core.publisher import RECOVER_SINCE_KEY
+from coopnode.p2p.messaging import keys
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_RELAYS
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+from coopnode.storage.tables.peers import PeerAddressRow
+
+
+def get_contact(tx: Transaction, member_id: bytes) -> SignedStatement | None:
+    """Return a member's latest contact statement, or None."""
+    data = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, statements.compute_slot(statements.CONTACT, member_id))
+    return None if data is None else statements.decode_statement(data)
+
+
+def get_member_addresses(tx: Transaction, member_id: bytes) -> list[PeerAddressRow]:
+    """Return the addresses of a member's node, most recently seen first."""
+    by_url = {address.url: address for address in tx.peers.list_member_addresses(member_id)}
+    contact = get_contact(tx, member_id)
+    for url in () if contact is None else contact.fields["endpoints"]:
+        by_url.setdefault(url, PeerAddressRow(url, member_id, "contact", 0))
+    return list(by_url.values())
+
+
+def build_messaging_fields(tx: Transaction, context: NodeContext) -> dict[str, Any]:
+    """Return the messaging fields for our own contact statement."""
+    fields: dict[str, Any] = {"mail_key": keys.ensure_current_key(tx, context), "relays": select_relays(tx, context)}
+    recall_ms = tx.meta.get_int(RECOVER_SINCE_KEY)
+    return fields | ({"recall_ms": recall_ms} if recall_ms else {})
+
+
+def select_relays(tx: Transaction, context: NodeContext) -> list[bytes]:
+    """Choose the members that store our messages while we are offline, keeping eligible current ones."""
+    previous = get_contact(tx, context.member_id)
+    selected = [
+        member_id
+        for member_id in ([] if previous is None else previous.fields["relays"])
+        if _can_relay(tx, context, member_id)
+    ]
+    if len(selected) < MAX_RELAYS:
+        members = context.require_membership().roster.active
+        for member_id in sorted(members, key=lambda member_id: hashlib.sha256(context.member_id + member_id).digest()):
+            if len(selected) == MAX_RELAYS:
+                break
+            if member_id not in selected and _can_relay(tx, context, member_id):
+                selected.append(member_id)
+    return selected
+
+
+def _can_relay(tx: Transaction, context: NodeContext, member_id: bytes) -> bool:
+    """Return whether a member's node is publicly reachable and supports messaging."""
+    if member_id == context.member_id or not context.require_membership().roster.is_member(member_id):
+        return False
+    contact = get_contact(tx, member_id)
+    return contact is not None and bool(contact.fields["endpoints"]) and "mail_key" in contact.fields

@@ -1,0 +1,346 @@
+"""The delivery loop: retry direct messages until acknowledged, and fetch ours from relays.
+
+Each recipient has its own task, so an offline member blocks no other. All delivery state is in the database and
+survives a crash. A power failure can undo the record of a delivery; the message is then sent and acknowledged again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.p2p.messaging import outbox, recovery
+from coopnode.p2p.messaging.contact import build_messaging_fields, get_contact, get_member_addresses
+from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
+from coopnode.p2p.messaging.mailbox import DeliveryResult, MessageBox
+from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, DeliveryBatch
+from coopnode.p2p.messaging.transport import (
+    MESSAGES_PATH,
+    RELAY_FETCH_PATH,
+    MessageTransport,
+    PeerUnreachableError,
+    wait_for_event,
+)
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_FETCH_ACKS
+from coopnode.protocol.messaging import envelopes as messaging_envelopes
+from coopnode.storage import StorageError, Transaction
+from coopnode.storage.tables.peers import PeerAddressRow
+
+P = ParamSpec("P")
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+POLL_INTERVAL_S = 1.0
+MAX_CONCURRENT_DELIVERIES = 8
+RELAY_POLL_INTERVAL_S = 300.0
+"""For a publicly reachable node, whose relays only collect messages while it is offline."""
+LONG_POLL_TIMEOUT_S = 25
+"""How long a relay may hold a long-poll request open."""
+RETRY_DELAY_S = 5.0
+MAINTENANCE_INTERVAL_S = 60.0
+STARTUP_MAINTENANCE_RUNS = 12
+"""Number of maintenance runs at the short interval after startup."""
+STATUS_FAILED = "failed"
+"""Result for an envelope that hit an internal error; it does not mean that the envelope is invalid."""
+
+
+class DeliveryHost(Protocol):
+    """Node services that message delivery needs."""
+
+    context: NodeContext
+
+    def get_connections(self) -> Mapping[bytes, Any]:
+        """Return the open connections by member ID."""
+
+    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* on a reader thread."""
+
+    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
+        """Run *action* in the writer's transaction, then its post-commit work."""
+
+    async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
+        """Write without waiting for fsync; a power failure may undo it."""
+
+
+class MessageDeliveryService:
+    """Delivers and fetches the direct messages of a running node."""
+
+    def __init__(self, host: DeliveryHost, transport: MessageTransport) -> None:
+        self._host = host
+        self._transport = transport
+        self._wake = asyncio.Event()
+        self._deliveries: dict[bytes, asyncio.Task[None]] = {}
+        """Deliveries in progress, by member ID."""
+        self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_DELIVERIES)
+        self._connected_peers: frozenset[bytes] = frozenset()
+        self._next_due_ms: int | None = 0
+        """When the next delivery is due, if known."""
+        self._poll_relays = asyncio.Event()
+        """Set when a relay may have messages for us."""
+
+        self._run_maintenance = asyncio.Event()
+        """Set when the node may publish, so that messages received earlier get handled."""
+        self._urls: Sequence[str] = ()
+
+    async def announce(self, urls: Sequence[str]) -> None:
+        """Publish this node's contact statement and trigger maintenance."""
+        self._urls = urls
+        await self._publish_contact()
+        self._run_maintenance.set()
+
+    async def _publish_contact(self) -> None:
+        context = self._host.context
+
+        def publish(tx: Transaction) -> tuple[None, PostCommit]:
+            if not context.is_member:
+                return None, PostCommit()
+            return None, context.publish_contact(tx, self._urls, build_messaging_fields(tx, context))
+
+        await self._host.run_action(publish)
+
+    def wake(self) -> None:
+        """Check the outbox now."""
+        self._next_due_ms = 0
+        self._wake.set()
+
+    async def run(self) -> None:
+        """Deliver due messages until cancelled."""
+        background_tasks = [
+            asyncio.create_task(self._poll_relays_loop(), name="fetching mail"),
+            asyncio.create_task(self._maintenance_loop(), name="tending letters"),
+        ]
+        try:
+            while True:
+                self._wake.clear()
+                try:
+                    await self._start_due_deliveries()
+                except Exception:  # keep the loop running
+                    log.exception("carrying letters failed")
+                await wait_for_event(self._wake, POLL_INTERVAL_S)
+        finally:
+            for task in (*background_tasks, *self._deliveries.values()):
+                task.cancel()
+            await asyncio.gather(*background_tasks, *self._deliveries.values(), return_exceptions=True)
+            await self._transport.close()
+
+    async def _maintenance_loop(self) -> None:
+        """Periodically rotate the encryption key, replace lost relays and run pending handlers."""
+        startup_runs = (
+            STARTUP_MAINTENANCE_RUNS  # relays are chosen from contact statements, which arrive soon after startup
+        )
+        check_recovery_requests = True  # a crash may have interrupted the handling of a recovery request
+        while True:
+            await wait_for_event(self._run_maintenance, RETRY_DELAY_S if startup_runs else MAINTENANCE_INTERVAL_S)
+            self._run_maintenance.clear()
+            startup_runs = max(0, startup_runs - 1)
+            try:
+                await self._publish_contact()
+                await self._host.run_action(
+                    partial(
+                        _maintenance_action, context=self._host.context, check_recovery_requests=check_recovery_requests
+                    )
+                )
+                check_recovery_requests = False
+            except Exception:  # keep the loop running
+                log.exception("tending letters failed")
+
+    # Outgoing
+
+    async def _start_due_deliveries(self) -> None:
+        """Start a delivery for each member with due messages."""
+        context, connected = self._host.context, frozenset(self._host.get_connections())
+        if context.membership is None:
+            return
+        if reconnected := connected - self._connected_peers:  # retry immediately for peers that have reconnected
+            if await self._host.write_without_sync(lambda tx: sum(map(tx.messages.retry_now, reconnected))):
+                self._next_due_ms = 0
+            self._poll_relays.set()
+        self._connected_peers = connected
+        if self._next_due_ms is None or 0 < self._next_due_ms - context.env.now_ms() <= MAX_BACKOFF_MS:
+            return  # a delay beyond the maximum backoff means that the clock was set back, and is not honored
+        batches = await self._host.read(outbox.build_due_batches, context, frozenset(self._deliveries))
+        if postponed := [entry for batch in batches for entry in batch.postponed]:
+            await self._host.write_without_sync(lambda tx: tx.messages.reschedule(postponed))
+        for batch in batches:
+            if batch.envelopes:
+                self._deliveries[batch.member_id] = asyncio.create_task(self._deliver_batch(batch), name="letters")
+        self._next_due_ms = await self._host.read(lambda tx: tx.messages.get_next_due_ms())
+
+    async def _deliver_batch(self, batch: DeliveryBatch) -> None:
+        """Deliver a batch to its recipient or, failing that, to their relays."""
+        context, body = (
+            self._host.context,
+            messaging_envelopes.encode_packet_batch([envelope.data for envelope in batch.envelopes]),
+        )
+        try:
+            async with self._semaphore:
+                try:
+                    results = messaging_envelopes.decode_delivery_results(
+                        await self._transport.post(batch.addresses, MESSAGES_PATH, body)
+                    )
+                    await self._host.write_without_sync(
+                        lambda tx: outbox.record_delivery_results(tx, context, batch, results)
+                    )
+                except (PeerUnreachableError, ProtocolError) as error:
+                    error_message, relay_counts = str(error), await self._send_to_relays(batch)
+                    await self._host.write_without_sync(
+                        lambda tx: outbox.record_unreachable(tx, context, batch, error_message, relay_counts)
+                    )
+        except Exception:  # the messages remain due and will be retried
+            log.exception("letters could not be carried")
+            await asyncio.sleep(RETRY_DELAY_S)
+        finally:
+            del self._deliveries[batch.member_id]
+            self.wake()
+
+    async def _send_to_relays(self, batch: DeliveryBatch) -> list[int]:
+        """Send a batch to the relays; return how many of them stored each envelope."""
+        relay_counts = [0] * len(batch.envelopes)
+        indexes = [index for index, envelope in enumerate(batch.envelopes) if outbox.needs_relay(envelope.entry)]
+        if not indexes:
+            return relay_counts
+        body = messaging_envelopes.encode_packet_batch([batch.envelopes[index].data for index in indexes])
+        for _, addresses in batch.relays:
+            try:
+                results = messaging_envelopes.decode_delivery_results(
+                    await self._transport.post(addresses, MESSAGES_PATH, body)
+                )
+            except (PeerUnreachableError, ProtocolError) as error:
+                log.debug("a relay has taken nothing: %s", error)
+                continue
+            for index, result in zip(indexes, results, strict=False):
+                relay_counts[index] += outbox.is_stored_by_relay(result)
+        return relay_counts
+
+    # Incoming
+
+    async def _poll_relays_loop(self) -> None:
+        """Fetch messages from our relays. A node without a public address long-polls each of them."""
+        polls: dict[bytes, asyncio.Task[None]] = {}
+        try:
+            while True:
+                self._poll_relays.clear()
+                relays, is_unreachable = await self._host.read(_load_own_relays, self._host.context)
+                if not is_unreachable:
+                    await asyncio.gather(
+                        *(self._fetch_from_relay(relay_id, addresses, 0) for relay_id, addresses in relays.items())
+                    )
+                    await wait_for_event(self._poll_relays, RELAY_POLL_INTERVAL_S if relays else RETRY_DELAY_S)
+                    continue
+                for relay_id, addresses in relays.items():
+                    if relay_id not in polls:
+                        polls[relay_id] = asyncio.create_task(self._long_poll(relay_id, addresses))
+                if not polls:
+                    await wait_for_event(self._poll_relays, RETRY_DELAY_S)
+                    continue
+                done, _ = await asyncio.wait(polls.values(), timeout=RETRY_DELAY_S, return_when=asyncio.FIRST_COMPLETED)
+                polls = {relay_id: task for relay_id, task in polls.items() if task not in done}
+        finally:
+            for task in polls.values():
+                task.cancel()
+            await asyncio.gather(*polls.values(), return_exceptions=True)
+
+    async def _long_poll(self, relay: bytes, addresses: tuple[PeerAddressRow, ...]) -> None:
+        """Long-poll one relay, and pause if the request fails."""
+        if not await self._fetch_from_relay(relay, addresses, LONG_POLL_TIMEOUT_S):
+            await asyncio.sleep(RETRY_DELAY_S)
+
+    async def _fetch_from_relay(self, relay: bytes, addresses: tuple[PeerAddressRow, ...], wait_s: int) -> bool:
+        """Fetch all messages from one relay; return whether it responded properly."""
+        acknowledged_ids = b""
+        path = f"{RELAY_FETCH_PATH}?wait={wait_s}" if wait_s else RELAY_FETCH_PATH
+        try:
+            while True:
+                request = await self._host.read(_sign_fetch_request, self._host.context, relay, acknowledged_ids)
+                envelopes = messaging_envelopes.decode_packet_batch(
+                    await self._transport.post(addresses, path, request, wait_s=wait_s)
+                )
+                if not envelopes:
+                    return True
+                received_ids = b"".join(
+                    messaging_envelopes.decode_packet(envelope).packet_id for envelope in envelopes
+                )[: 32 * MAX_FETCH_ACKS]
+                if received_ids == acknowledged_ids:  # otherwise the relay could keep us looping forever
+                    raise PeerUnreachableError("it gives again what it need not keep any longer")
+                await self.receive(envelopes, from_relay=True)
+                acknowledged_ids = received_ids
+        except (PeerUnreachableError, ProtocolError) as error:
+            log.debug("a relay could not be asked for mail: %s", error)
+        except Exception:  # the relay keeps unacknowledged messages for the next fetch
+            log.exception("mail could not be fetched")
+        return False
+
+    async def receive(self, envelopes: list[bytes], *, from_relay: bool = False) -> list[DeliveryResult]:
+        """Durably store envelopes and return a result for each. On a database error, nothing is stored."""
+        try:
+            return await self._receive_batch(envelopes, from_relay=from_relay)
+        except StorageError:
+            raise
+        except Exception:  # one failing envelope must not block the others
+            log.exception("mail could not be taken together")
+        return [await self._receive_single(envelope, from_relay=from_relay) for envelope in envelopes]
+
+    async def _receive_batch(self, envelopes: list[bytes], *, from_relay: bool) -> list[DeliveryResult]:
+        context = self._host.context
+
+        def receive_in_transaction(tx: Transaction) -> tuple[list[DeliveryResult], PostCommit]:
+            mailbox = MessageBox(tx, context)
+            return mailbox.receive(envelopes, from_relay=from_relay), mailbox.post_commit
+
+        return await self._host.run_action(receive_in_transaction)
+
+    async def _receive_single(self, envelope: bytes, *, from_relay: bool) -> DeliveryResult:
+        try:
+            return (await self._receive_batch([envelope], from_relay=from_relay))[0]
+        except StorageError:
+            raise
+        except Exception:
+            log.exception("a piece of mail could not be taken")
+            return STATUS_FAILED, b"this node has failed on it; its owner finds the reason in the log"
+
+
+def run_message_maintenance(
+    tx: Transaction, context: NodeContext, *, check_recovery_requests: bool = False
+) -> PostCommit:
+    """Run the handlers' periodic work and, if requested, serve pending recovery requests."""
+    if context.membership is None:
+        return PostCommit()
+    recovery.advance_cursor_for_messages(tx)
+    mailbox = MessageBox(tx, context)
+    if check_recovery_requests:
+        mailbox.post_commit.merge(recovery.serve_recovery_requests(tx, context, recovery.load_recovery_requests(tx)))
+    for handler in MESSAGE_HANDLERS.values():
+        handler.process_pending(mailbox)
+    return mailbox.post_commit
+
+
+def _maintenance_action(
+    tx: Transaction, context: NodeContext, *, check_recovery_requests: bool
+) -> tuple[None, PostCommit]:
+    return None, run_message_maintenance(tx, context, check_recovery_requests=check_recovery_requests)
+
+
+def _load_own_relays(tx: Transaction, context: NodeContext) -> tuple[dict[bytes, tuple[PeerAddressRow, ...]], bool]:
+    """Return our relays with their addresses, and whether we have no public address."""
+    contact = None if context.membership is None else get_contact(tx, context.member_id)
+    if contact is None:
+        return {}, False
+    relays = {relay_id: tuple(get_member_addresses(tx, relay_id)) for relay_id in contact.fields["relays"]}
+    return relays, not contact.fields["endpoints"]
+
+
+def _sign_fetch_request(tx: Transaction, context: NodeContext, relay: bytes, acknowledged_ids: bytes) -> bytes:
+    return messaging_envelopes.sign_packet(
+        messaging_envelopes.FETCH,
+        member_id=context.member_id,
+        epoch=context.publisher.get_epoch(tx),
+        recipient_id=relay,
+        coop_id=context.require_membership().coop_id,
+        seed=context.keys.signing_seed,
+        done=acknowledged_ids,
+    ).to_bytes()

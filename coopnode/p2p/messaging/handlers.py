@@ -1,0 +1,39 @@
+"""The registry of direct message handlers.
+
+Handlers are idempotent: each looks at the whole thread and does what its current state requires, so an extra call after
+a crash or a duplicate is harmless.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from coopnode.protocol.messaging.messages import DirectMessage
+
+if TYPE_CHECKING:
+    from coopnode.p2p.messaging.mailbox import MessageBox
+
+
+@dataclass(frozen=True, slots=True)
+class MessageHandler:
+    """The callbacks for one kind of direct message."""
+
+    validate: Callable[[DirectMessage, DirectMessage | None], None]
+    """Rejects a message that is invalid in its thread. Also receives the thread's first message, if any."""
+    handle_thread: Callable[[MessageBox, bytes], None]
+    """Acts on a thread in the same transaction. Must not raise because of a message's content."""
+    process_pending: Callable[[MessageBox], None]
+    """Handles threads left pending because the node could not send when their messages arrived."""
+    should_resend: Callable[[DirectMessage], bool]
+    """Whether to resend one of our messages that a recovered one displaced.
+
+    False for messages derived from thread state.
+    """
+    admit: Callable[[MessageBox, DirectMessage], None] = lambda _, __: None
+    """Rejects a message that cannot be accepted at present; the sender keeps it and retries."""
+
+
+MESSAGE_HANDLERS: dict[str, MessageHandler] = {}
+"""Handlers by message kind."""

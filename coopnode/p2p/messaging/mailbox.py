@@ -1,0 +1,379 @@
+"""Send and receive direct messages within one transaction.
+
+A message's effects, the replies to it and its receipt are committed together before anything is sent. After a crash, a
+message is therefore either fully processed or not received, in which case the sender retries. Does no networking. See
+protocol/spec/messaging.md.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Any
+
+from coopnode.common.errors import NodeError
+from coopnode.core.context import NodeContext
+from coopnode.core.membership import CoopMembership
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.publisher import RESTORED_AT_KEY, PublisherPhase
+from coopnode.p2p.messaging import keys, receipts, recovery
+from coopnode.p2p.messaging.contact import get_contact
+from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
+from coopnode.p2p.messaging.relay import MessageRelay
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging import envelopes, messages
+from coopnode.protocol.messaging.envelopes import ENVELOPE, RECEIPT, RECEIVED, STORED, MessagePacket
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.storage import Transaction
+from coopnode.storage.tables.messages import MAX_INT64
+
+log = logging.getLogger(__name__)
+DeliveryResult = tuple[str, bytes]
+RECOVERY_GRACE_MS = 30 * 1000
+"""After a restore, automatic replies pause for this long so that lost messages can be recovered first."""
+MAX_CACHED_MESSAGE_BYTES = 4_096
+
+
+@dataclass(frozen=True, slots=True)
+class MessageThread:
+    """The locally stored messages of one thread."""
+
+    by_author: Mapping[bytes, tuple[DirectMessage, ...]]
+    """Each party's messages in order, up to the first gap."""
+    next_numbers: Mapping[bytes, int]
+    """The next sequence number of each party."""
+    first_message: DirectMessage | None
+
+    @property
+    def has_gaps(self) -> bool:
+        """Whether messages are missing, because they are in transit or being recovered after a restore."""
+        return any(len(self.by_author[author]) < number for author, number in self.next_numbers.items())
+
+
+class MessageBox:
+    """This node's messages within one transaction. Follow-up work is collected in `post_commit`."""
+
+    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        self.tx = tx
+        self.context = context
+        self.post_commit = PostCommit()
+        self._relay = MessageRelay(tx, context)
+        self._pending_threads: list[tuple[str, bytes]] = []
+        self._is_processing = False
+        """Set while messages are being received or handled; further handler calls are queued."""
+        self._displaced: list[tuple[DirectMessage, Mapping[str, Any]]] = []
+        self.recovered_threads: dict[bytes, int] = {}
+        """Threads with recovered messages, mapped to the arrival number of the first one recovered."""
+
+    @property
+    def can_send(self) -> bool:
+        """Whether this node may sign messages for its member now."""
+        try:
+            require_can_send(self.context)
+        except NodeError:
+            return False
+        return True
+
+    @property
+    def can_auto_reply(self) -> bool:
+        """Whether this node may send automatic replies now."""
+        elapsed_ms = self.context.env.now_ms() - self.tx.meta.get_int(RESTORED_AT_KEY)
+        return self.can_send and not 0 <= elapsed_ms < RECOVERY_GRACE_MS
+
+    # Sending
+
+    def load_thread(
+        self, thread_id: bytes, received_before_ms: int = MAX_INT64, before: int = MAX_INT64
+    ) -> MessageThread:
+        """Load a thread, optionally only the messages received before a time and an arrival number."""
+        by_author: defaultdict[bytes, list[DirectMessage]] = defaultdict(list)
+        next_numbers: dict[bytes, int] = {}
+        first: DirectMessage | None = None
+        for data in self.tx.messages.list_thread(thread_id, received_before_ms, before):
+            message = _decode_stored_message(data)
+            if message.number == len(by_author[message.author]):
+                by_author[message.author].append(message)
+            next_numbers[message.author] = message.number + 1
+            if message.starts_thread:
+                first = message
+        return MessageThread({author: tuple(messages) for author, messages in by_author.items()}, next_numbers, first)
+
+    def send(
+        self,
+        kind: str,
+        body: Mapping[str, Any],
+        *,
+        thread_id: bytes,
+        to: Iterable[bytes],
+        seat: int = 0,
+        private: Mapping[str, Any] | None = None,
+    ) -> DirectMessage:
+        """Sign a message as this member, or as the guest at *seat*, and queue it for delivery on commit.
+
+        Raises NodeError if this node may not sign now, and ProtocolError if the message is invalid.
+        """
+        context = self.context
+        membership = context.require_membership()
+        require_can_send(context)
+        author, thread = messages.make_party_id(context.member_id, seat), self.load_thread(thread_id)
+        private_data = (
+            None
+            if private is None
+            else messages.encode_private_part(private, context.env.random_bytes(messages.SALT_BYTES))
+        )
+        message = messages.sign_direct_message(
+            kind,
+            body,
+            author=author,
+            epoch=context.publisher.get_epoch(self.tx),
+            thread_id=thread_id,
+            number=thread.next_numbers.get(author, 0),
+            read_counts={party: len(thread.by_author.get(party, ())) for party in to},
+            sent_at_ms=context.env.now_ms(),
+            salt=context.env.random_bytes(messages.SALT_BYTES),
+            coop_id=membership.coop_id,
+            seed=context.keys.signing_seed,
+            private=private_data,
+        )
+        MESSAGE_HANDLERS[kind].validate(message, thread.first_message)
+        self._store_message(message, private_data, context.env.now_ms())
+        self._enqueue(message)
+        # Handle it first, so that what a reply commits to, such as stock, is recorded before other threads are
+        # answered.
+        self.dispatch(message.kind, message.thread_id, urgent=True)
+        return message
+
+    def dispatch(self, kind: str, thread_id: bytes, *, urgent: bool = False) -> None:
+        """Run the handler of a thread in this transaction, or queue it if a handler is already running."""
+        if (kind, thread_id) in self._pending_threads:
+            self._pending_threads.remove((kind, thread_id))
+        self._pending_threads.insert(0 if urgent else len(self._pending_threads), (kind, thread_id))
+        self._run_handlers()
+
+    def _run_handlers(self) -> None:
+        if self._is_processing:
+            return
+        self._is_processing = True
+        try:
+            while self._pending_threads:
+                kind, thread_id = self._pending_threads.pop(0)
+                MESSAGE_HANDLERS[kind].handle_thread(self, thread_id)
+        finally:
+            self._is_processing = False
+            self._pending_threads.clear()
+
+    # Receiving
+
+    def receive(self, envelopes: Iterable[bytes], *, from_relay: bool = False) -> list[DeliveryResult]:
+        """Receive envelopes and return a result for each. With *from_relay*, receipts go to the outbox.
+
+        Handlers run after all envelopes are stored, so a node that recovers ten messages of a thread answers only the
+        last.
+        """
+        results = []
+        self._is_processing = True
+        try:
+            for data in envelopes:
+                try:
+                    results.append(self._receive_one(data, from_relay=from_relay))
+                except ProtocolError as rejection:
+                    self.tx.meta.record_rejection(rejection.reason.value, rejection.detail, self.context.env.now_ms())
+                    results.append((rejection.reason.value, rejection.detail.encode()[:1000]))
+            self._resend_displaced()
+        finally:
+            self._is_processing = False
+        self._run_handlers()
+        return results
+
+    def _receive_one(self, data: bytes, *, from_relay: bool) -> DeliveryResult:
+        envelope, membership = envelopes.decode_packet(data), self._require_membership()
+        identity = membership.get_identity(envelope.member_id)
+        if identity is None:
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the sender is not known here")
+        envelopes.verify_packet(envelope, membership.coop_id, identity)
+        if envelope.recipient_id != self.context.member_id:
+            self._relay.store(envelope)
+            return STORED, b""
+        if envelope.kind == RECEIPT:
+            self.record_receipt(envelope)
+            return RECEIVED, b""
+        if envelope.kind != ENVELOPE:
+            raise ProtocolError(RejectionReason.UNKNOWN_KIND, "a call is made elsewhere")
+        self._receive_message(envelope, membership)
+        receipt = receipts.sign_receipt(
+            self.tx, self.context, envelope.fields["letter"], envelope.member_id, self.context.env.now_ms()
+        )
+        if from_relay:
+            self.tx.messages.enqueue(envelope.fields["letter"], envelope.member_id, self.context.env.now_ms(), receipt)
+            self.post_commit.has_outgoing_messages = True
+        return RECEIVED, receipt
+
+    def _receive_message(self, envelope: MessagePacket, membership: CoopMembership) -> None:
+        """Decrypt an envelope and store its message unless it is a duplicate. Raises ProtocolError."""
+        context, tx = self.context, self.tx
+        message, private = envelopes.decrypt_envelope(
+            envelope, membership.coop_id, keys.get_private_key(tx, context, envelope.fields["key"])
+        )
+        is_own = message.member_id == context.member_id
+        first_received_ms = self._get_first_received_ms(envelope, message, membership)
+        existing_id = tx.messages.get_id_at(message.thread_id, message.author, message.number)
+        if existing_id == message.message_id or tx.messages.is_thread_deleted(message.thread_id):
+            return
+        if not is_own and message.member_id != envelope.member_id:
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "a letter comes from its author, or goes back to it")
+        if context.member_id not in map(messages.get_party_member_id, message.parties):
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "the letter is for others")
+        handler = MESSAGE_HANDLERS.get(message.kind)
+        if handler is None:
+            raise ProtocolError(
+                RejectionReason.UNKNOWN_KIND, f"letters of the kind '{message.kind}' are not known here"
+            )
+        identity = membership.get_identity(message.member_id)
+        if identity is None:
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author is not known here")
+        messages.verify_direct_message(message, membership.coop_id, identity)
+        thread = self.load_thread(message.thread_id)
+        first = thread.first_message
+        if any(
+            get_party_member_id(party) == context.member_id
+            and message.get_read_count(party) > thread.next_numbers.get(party, 0)
+            for party in message.recipients
+        ):
+            # If stored, it would take effect when we write our next message, for example as a hidden cancellation of
+            # what we are shipping. If we really lost messages, it is accepted once they are recovered.
+            context.publisher.report_data_loss(tx, message.member_id)
+            raise ProtocolError(RejectionReason.UNASKED, "it answers a letter that is not here")
+        if first is None and not membership.roster.is_member(envelope.member_id):
+            raise ProtocolError(
+                RejectionReason.NOT_MEMBER, "who has left the co-op can end what it has begun, and begin nothing"
+            )
+        if first is not None and message.starts_thread and message.author != first.author:
+            raise ProtocolError(
+                RejectionReason.NOT_A_PARTY, "another letter has begun this thread"
+            )  # the thread's starter is the buyer
+        handler.validate(message, first)
+        handler.admit(self, message)
+        if existing_id is not None and not is_own:
+            # The author was restored from backup and is reusing sequence numbers: resend the whole thread.
+            self.resend_thread(message.thread_id, envelope.member_id)
+            raise ProtocolError(
+                RejectionReason.EQUIVOCATION, "another letter with this number is known; you get all of them again"
+            )
+        if existing_id is not None:
+            self._displace_message(existing_id, envelope.member_id)
+        arrival_number = self._store_message(
+            message, private, context.env.now_ms() if first_received_ms is None else first_received_ms
+        )
+        if first_received_ms is not None:
+            self.recovered_threads.setdefault(message.thread_id, arrival_number)
+            context.publisher.report_data_loss(
+                tx, context.member_id
+            )  # proved by our signature on the message or on its receipt
+        if not is_own and self._predates_restore(message):
+            self.resend_thread(message.thread_id, message.member_id)
+        self.dispatch(message.kind, message.thread_id)
+
+    def _predates_restore(self, message: DirectMessage) -> bool:
+        """Return whether a message waited at a relay while its author was restored, and so may be lost to them."""
+        if not recovery.has_requested_recovery(self.tx, message.member_id):
+            return False
+        contact = get_contact(self.tx, message.member_id)
+        return contact is not None and "recall_ms" in contact.fields and message.epoch < contact.epoch
+
+    def _get_first_received_ms(
+        self, envelope: MessagePacket, message: DirectMessage, membership: CoopMembership
+    ) -> int | None:
+        """Return when this node first had a recovered message, by its own clock, or None for a new message.
+
+        Our own messages carry their send time. Others need our receipt; otherwise a buyer who orders and cancels could
+        make us believe that the goods are back in stock. Raises ProtocolError (proof_mismatch) for a wrong receipt.
+        """
+        own_id, other, data = self.context.member_id, envelope.member_id, envelope.fields["receipt"]
+        is_own = message.member_id == own_id
+        if data is None:
+            return message.sent_at_ms if is_own else None
+        sender, to = (other, own_id) if is_own else (own_id, other)
+        receipt = receipts.verify_receipt(membership, data, message.message_id, sender=sender, to=to)
+        if is_own:
+            self.record_receipt(receipt)
+        return message.sent_at_ms if is_own else int(receipt.fields["at_ms"])
+
+    def _displace_message(self, own_message_id: bytes, sender_id: bytes) -> None:
+        """Remove a message written since a restore, to free its number for the recovered original.
+
+        Raises ProtocolError (equivocation) if the sender has already acknowledged the newer message.
+        """
+        stored = self.tx.messages.get(own_message_id)
+        assert stored is not None, "it has the place"
+        if self.tx.messages.get_receipt(own_message_id, sender_id) is not None or not self.can_send:
+            raise ProtocolError(RejectionReason.EQUIVOCATION, "another letter has this number, and stays")
+        message = messages.decode_direct_message(stored.data)
+        self.tx.messages.delete(own_message_id)
+        if MESSAGE_HANDLERS[message.kind].should_resend(message):
+            self._displaced.append((message, messages.decode_private_part(message, stored.private)))
+
+    def _resend_displaced(self) -> None:
+        """Send displaced messages again, numbered after the recovered ones."""
+        displaced, self._displaced = self._displaced, []
+        for message, private in displaced:
+            self.send(
+                message.kind,
+                message.body,
+                thread_id=message.thread_id,
+                to=message.recipients,
+                seat=message.author[-1],
+                private=private or None,
+            )
+
+    # Receipts
+
+    def record_receipt(self, receipt: MessagePacket) -> None:
+        """Mark one of our messages as delivered. The receipt's signature must already be verified."""
+        self.tx.messages.mark_delivered(receipt.fields["letter"], receipt.member_id, receipt.to_bytes())
+
+    # Recovery
+
+    def resend_thread(self, thread_id: bytes, member_id: bytes) -> None:
+        """Resend all messages of a thread to a party that has lost some."""
+        now_ms = self.context.env.now_ms()
+        for data in self.tx.messages.list_thread(thread_id):
+            self.tx.messages.requeue(messages.decode_direct_message(data).message_id, member_id, now_ms)
+        self.post_commit.has_outgoing_messages = True
+
+    # Internals
+
+    def _require_membership(self) -> CoopMembership:
+        membership = self.context.membership
+        if membership is None:
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node belongs to no co-op yet")
+        return membership
+
+    def _store_message(self, message: DirectMessage, private: bytes | None, at_ms: int) -> int:
+        position = message.thread_id, message.author, message.number
+        return self.tx.messages.add(*position, message.message_id, message.signed.to_bytes(), private, at_ms)
+
+    def _enqueue(self, message: DirectMessage) -> None:
+        for member_id in sorted(
+            {messages.get_party_member_id(party) for party in message.recipients} - {self.context.member_id}
+        ):
+            self.tx.messages.enqueue(message.message_id, member_id, self.context.env.now_ms())
+            self.post_commit.has_outgoing_messages = True
+
+
+def _decode_stored_message(data: bytes) -> DirectMessage:
+    """Decode a stored message. Short ones are cached, since each new message reloads its thread."""
+    return _read_short(data) if len(data) <= MAX_CACHED_MESSAGE_BYTES else messages.decode_direct_message(data)
+
+
+_read_short = lru_cache(maxsize=2_000)(messages.decode_direct_message)
+
+
+def require_can_send(context: NodeContext) -> None:
+    """Raise NodeError if this node must not sign anything new for its member."""
+    if context.publisher.phase is PublisherPhase.HALTED:
+        context.require_member()
+    if context.publisher.is_awaiting_key_vote(context.require_membership()):
+        raise NodeError("The members have not voted for your new key yet: `coopnode key show` says what to do.")

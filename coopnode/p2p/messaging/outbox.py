@@ -1,0 +1,189 @@
+"""The outbox: batch due messages by recipient, encrypt them and record delivery results.
+
+A message is encrypted again for each attempt with the recipient's current key, so it stays readable after key rotation
+or loss.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
+
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging import receipts
+from coopnode.p2p.messaging.contact import get_contact, get_member_addresses
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES
+from coopnode.protocol.messaging import envelopes, messages
+from coopnode.protocol.messaging.envelopes import RECEIVED, STORED
+from coopnode.storage import Transaction
+from coopnode.storage.tables.messages import OutboxEntry
+from coopnode.storage.tables.peers import PeerAddressRow
+
+INITIAL_BACKOFF_MS = 1_000
+MAX_BACKOFF_MS = 10 * 60 * 1000
+RELAY_RESEND_ATTEMPTS = 144
+"""Resend to relays every this many attempts (about daily at maximum backoff), in case they lost the message."""
+MAX_RECEIPT_ATTEMPTS = 12
+"""Receipts can be given up on, because the sender resends the message and gets a new one."""
+MAX_ENVELOPES_PER_PASS = 4 * MAX_BATCH_PACKETS
+
+
+@dataclass(frozen=True, slots=True)
+class OutgoingEnvelope:
+    """An outbox entry and its encoded envelope or receipt."""
+
+    entry: OutboxEntry
+    data: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class DeliveryBatch:
+    """The envelopes due for one member, with the addresses of the member and their relays."""
+
+    member_id: bytes
+    addresses: tuple[PeerAddressRow, ...]
+    relays: tuple[tuple[bytes, tuple[PeerAddressRow, ...]], ...]
+    envelopes: tuple[OutgoingEnvelope, ...]
+    postponed: tuple[OutboxEntry, ...] = ()
+    """Entries that cannot be sent now, rescheduled with the reason."""
+
+
+def build_due_batches(tx: Transaction, context: NodeContext, busy: Collection[bytes]) -> list[DeliveryBatch]:
+    """Return one batch for each member with due messages, skipping the members in *busy*."""
+    now_ms = context.env.now_ms()
+    batches: list[DeliveryBatch] = []
+    for member_id in tx.messages.list_due_recipients(now_ms, now_ms + MAX_BACKOFF_MS):
+        if sum(len(batch.envelopes) for batch in batches) >= MAX_ENVELOPES_PER_PASS:
+            break
+        if member_id not in busy:
+            entries = tx.messages.list_due(member_id, now_ms, now_ms + MAX_BACKOFF_MS, MAX_BATCH_PACKETS)
+            batches.append(_build_batch(tx, context, member_id, entries))
+    return batches
+
+
+def _build_batch(
+    tx: Transaction, context: NodeContext, member_id: bytes, entries: Sequence[OutboxEntry]
+) -> DeliveryBatch:
+    contact = get_contact(tx, member_id)
+    envelopes: list[OutgoingEnvelope] = []
+    postponed: list[OutboxEntry] = []
+    remaining_bytes = MAX_PACKET_BATCH_BYTES - 16 * MAX_BATCH_PACKETS
+    for entry in entries:
+        try:
+            data = entry.receipt or _encrypt_message(tx, context, entry, contact)
+        except ProtocolError as rejection:
+            postponed.append(apply_backoff(entry, context.env.now_ms(), rejection.detail))
+            continue
+        remaining_bytes -= len(data)
+        if remaining_bytes < 0 and envelopes:
+            break
+        envelopes.append(OutgoingEnvelope(entry, data))
+    relays = (
+        []
+        if contact is None
+        else [relay_id for relay_id in contact.fields["relays"] if relay_id not in (context.member_id, member_id)]
+    )
+    return DeliveryBatch(
+        member_id,
+        tuple(get_member_addresses(tx, member_id)),
+        tuple((relay_id, tuple(get_member_addresses(tx, relay_id))) for relay_id in relays),
+        tuple(envelopes),
+        tuple(postponed),
+    )
+
+
+def _encrypt_message(
+    tx: Transaction, context: NodeContext, entry: OutboxEntry, contact: SignedStatement | None
+) -> bytes:
+    """Encrypt a message for its recipient. Raises ProtocolError (not_for_us, bad_key)."""
+    stored = tx.messages.get(entry.message_id)
+    assert stored is not None, "what waits is here"
+    message = messages.decode_direct_message(stored.data)
+    if message.member_id == entry.member_id:  # returning a lost message to its author: attach our receipt
+        receipt: bytes | None = receipts.sign_receipt(tx, context, entry.message_id, entry.member_id, stored.at_ms)
+    else:
+        receipt = tx.messages.get_receipt(entry.message_id, entry.member_id)
+    if contact is None or "mail_key" not in contact.fields:
+        raise ProtocolError(RejectionReason.NOT_FOR_US, "the other node has not said yet how letters to it are sealed")
+    return envelopes.encrypt_envelope(
+        message,
+        stored.private,
+        member_id=context.member_id,
+        recipient_id=entry.member_id,
+        public_key=contact.fields["mail_key"],
+        epoch=context.publisher.get_epoch(tx),
+        coop_id=context.require_membership().coop_id,
+        seed=context.keys.signing_seed,
+        content_key=context.env.random_bytes(32),
+        receipt=receipt,
+    ).to_bytes()
+
+
+# Delivery results
+
+
+def record_delivery_results(
+    tx: Transaction, context: NodeContext, batch: DeliveryBatch, results: Sequence[tuple[str, bytes]]
+) -> None:
+    """Record the recipient's per-envelope results. Raises ProtocolError if their number is wrong."""
+    if len(results) != len(batch.envelopes):
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the answer has not one verdict for each piece of mail")
+    now_ms, retries = context.env.now_ms(), []
+    for envelope, (status, data) in zip(batch.envelopes, results, strict=True):
+        entry = envelope.entry
+        try:
+            if status != RECEIVED:
+                raise ProtocolError(
+                    RejectionReason.NOT_FOR_US, f"it was not taken: {data.decode(errors='replace')} ({status})"
+                )
+            if entry.receipt is None:
+                membership = context.require_membership()
+                receipts.verify_receipt(
+                    membership, data, entry.message_id, sender=entry.member_id, to=context.member_id
+                )
+            tx.messages.mark_delivered(entry.message_id, entry.member_id, None if entry.receipt is not None else data)
+        except ProtocolError as rejection:
+            retries.append(apply_backoff(entry, now_ms, rejection.detail))
+    _save_retries(tx, retries)
+
+
+def record_unreachable(
+    tx: Transaction, context: NodeContext, batch: DeliveryBatch, error_message: str, relay_counts: Sequence[int]
+) -> None:
+    """Record that a recipient was unreachable. *relay_counts* is how many relays hold each envelope."""
+    now_ms, retries = context.env.now_ms(), []
+    for envelope, relay_count in zip(batch.envelopes, relay_counts, strict=True):
+        entry = replace(envelope.entry, relay_count=max(envelope.entry.relay_count, relay_count))
+        if entry.receipt is not None and relay_count:
+            tx.messages.mark_delivered(entry.message_id, entry.member_id, None)
+        else:
+            retries.append(apply_backoff(entry, now_ms, error_message))
+    _save_retries(tx, retries)
+
+
+def needs_relay(entry: OutboxEntry) -> bool:
+    """Return whether an entry should be sent to the recipient's relays on this attempt."""
+    return entry.relay_count == 0 or entry.attempts % RELAY_RESEND_ATTEMPTS == 0
+
+
+def is_stored_by_relay(result: tuple[str, bytes]) -> bool:
+    """Return whether a relay claims to have stored an envelope. Only a receipt proves delivery."""
+    return result[0] == STORED
+
+
+def apply_backoff(entry: OutboxEntry, now_ms: int, error_message: str) -> OutboxEntry:
+    """Return the entry rescheduled with capped exponential backoff."""
+    wait_ms = min(INITIAL_BACKOFF_MS << min(entry.attempts, 20), MAX_BACKOFF_MS)
+    return replace(entry, next_attempt_ms=now_ms + wait_ms, attempts=entry.attempts + 1, last_error=error_message[:500])
+
+
+def _save_retries(tx: Transaction, retries: Iterable[OutboxEntry]) -> None:
+    remaining = []
+    for entry in retries:
+        if entry.receipt is not None and entry.attempts >= MAX_RECEIPT_ATTEMPTS:
+            tx.messages.mark_delivered(entry.message_id, entry.member_id, None)
+        else:
+            remaining.append(entry)
+    tx.messages.reschedule(remaining)

@@ -1,0 +1,55 @@
+"""Recover direct messages lost in a database restore from the other parties' copies.
+
+A node cannot tell by itself that its database is old. Its published heads reveal it, or else its peers' cursors do,
+which is why messages also advance the cursor. See protocol/spec/messaging.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.protocol.governance import statements
+from coopnode.storage import Transaction
+
+LAST_COUNTED_KEY = "letters counted"
+
+
+def serve_recovery_requests(tx: Transaction, context: NodeContext, requests: Iterable[tuple[bytes, int]]) -> PostCommit:
+    """Resend all messages since the requested time to restored members, once per request."""
+    post_commit, now_ms = PostCommit(), context.env.now_ms()
+    for member_id, since_ms in requests:
+        key = _get_request_key(member_id)
+        if member_id == context.member_id or tx.meta.get_int(key) == since_ms:
+            continue
+        tx.meta.set_int(key, since_ms)
+        for message_id in tx.messages.list_ids_with_member(member_id, since_ms):
+            tx.messages.requeue(message_id, member_id, now_ms)
+            post_commit.has_outgoing_messages = True
+    return post_commit
+
+
+def has_requested_recovery(tx: Transaction, member_id: bytes) -> bool:
+    """Return whether a member has ever requested recovery of their messages."""
+    return tx.meta.get_int(_get_request_key(member_id)) != 0
+
+
+def _get_request_key(member_id: bytes) -> str:
+    return f"recalled {member_id.hex()}"
+
+
+def load_recovery_requests(tx: Transaction) -> list[tuple[bytes, int]]:
+    """Return the recovery requests in all contact statements, in case a crash left some unserved."""
+    contacts = (
+        statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
+    )
+    return [(contact.member_id, contact.fields["recall_ms"]) for contact in contacts if "recall_ms" in contact.fields]
+
+
+def advance_cursor_for_messages(tx: Transaction) -> None:
+    """Advance the item sequence when messages were stored, so that peers can detect their loss."""
+    last = tx.messages.get_last_seq()
+    if last != tx.meta.get_int(LAST_COUNTED_KEY):
+        tx.meta.set_int(LAST_COUNTED_KEY, last)
+        tx.gossip_items.advance_seq()

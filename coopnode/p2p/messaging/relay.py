@@ -1,0 +1,81 @@
+"""Store-and-forward relay of encrypted messages for members that are offline.
+
+A relay cannot read the messages but sees their senders, recipients and sizes. It serves only members that list it as
+their relay, with storage limits per sender, per recipient and in total.
+"""
+
+from __future__ import annotations
+
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.contact import get_contact
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_BATCH_PACKETS, MAX_PACKET_BATCH_BYTES, RELAY_RETENTION_MS
+from coopnode.protocol.messaging.envelopes import MessagePacket
+from coopnode.storage import Transaction
+
+MIB = 1024 * 1024
+MAX_BYTES_PER_SENDER = 32 * MIB
+MAX_BYTES_PER_RECIPIENT = 128 * MIB
+MAX_TOTAL_BYTES = 1024 * MIB
+
+
+class MessageRelay:
+    """Stores relayed envelopes within one transaction, caching the storage totals."""
+
+    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        self._tx = tx
+        self._context = context
+        self._usage_bytes: dict[tuple[str, bytes], int] = {}
+
+    def store(self, envelope: MessagePacket) -> None:
+        """Store an envelope for another member. Raises ProtocolError (not_for_us, not_member, quota)."""
+        tx = self._tx
+        contact = get_contact(tx, envelope.recipient_id)
+        if contact is None or self._context.member_id not in contact.fields["relays"]:
+            raise ProtocolError(RejectionReason.NOT_FOR_US, "this node keeps no mail for that member")
+        if not self._context.require_membership().roster.is_member(envelope.member_id):
+            raise ProtocolError(RejectionReason.NOT_MEMBER, "mail is kept for members, of members")
+        if tx.relay.has_envelope(envelope.packet_id):
+            return
+        size = len(envelope.signed.body)
+        limits = {
+            ("sender", envelope.member_id): MAX_BYTES_PER_SENDER,
+            ("member_id", envelope.recipient_id): MAX_BYTES_PER_RECIPIENT,
+        }
+        for (column, member_id), limit in {**limits, ("", b""): MAX_TOTAL_BYTES}.items():
+            if self._get_usage_bytes(column, member_id) + size > limit:
+                raise ProtocolError(RejectionReason.QUOTA, "this relay keeps no more mail of you, or for that member")
+        for key in self._usage_bytes:
+            if key in limits or not key[0]:
+                self._usage_bytes[key] += size
+        tx.relay.add_envelope(
+            envelope.packet_id,
+            envelope.recipient_id,
+            envelope.member_id,
+            envelope.to_bytes(),
+            self._context.env.now_ms(),
+        )
+
+    def _get_usage_bytes(self, column: str, member_id: bytes) -> int:
+        if (column, member_id) not in self._usage_bytes:
+            self._usage_bytes[column, member_id] = self._tx.relay.get_size_bytes(
+                **({column: member_id} if column else {})
+            )
+        return self._usage_bytes[column, member_id]
+
+
+def handle_fetch_request(tx: Transaction, context: NodeContext, request: MessagePacket) -> list[bytes]:
+    """Delete acknowledged and expired envelopes and return the next batch. *request* must be verified."""
+    acknowledged_ids = request.fields["done"]
+    tx.relay.delete_envelopes(
+        request.member_id, (acknowledged_ids[offset : offset + 32] for offset in range(0, len(acknowledged_ids), 32))
+    )
+    tx.relay.delete_before(context.env.now_ms() - RELAY_RETENTION_MS)
+    envelopes: list[bytes] = []
+    remaining_bytes = MAX_PACKET_BATCH_BYTES - 16 * MAX_BATCH_PACKETS
+    for data in tx.relay.list_envelopes(request.member_id, MAX_BATCH_PACKETS):
+        remaining_bytes -= len(data)
+        if remaining_bytes < 0:
+            break
+        envelopes.append(data)
+    return envelopes

@@ -1,0 +1,430 @@
+"""Forward buyer queries to nodes that replicate more than this one, and verify the responses.
+
+Every record must come with a proof under a head signed by its author, and is marked stale if a newer head is known
+locally. A query goes to a few nodes at most, with bounded time and size, and carries `here=1` so that it is not
+forwarded again. Requests follow the address policy and use fixed paths. The buyer is never redirected.
+
+Limitation: the responding node can omit records undetectably.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
+from urllib.parse import parse_qs, urlencode, urlsplit
+
+import aiohttp
+
+from coopnode.core.context import NodeContext
+from coopnode.core.ingest.pipeline import get_head_slot
+from coopnode.p2p.address_policy import (
+    AddressNotAllowedError,
+    AddressSource,
+    HostLookup,
+    get_address_policy,
+    open_client,
+    parse_address_source,
+    resolve_host,
+)
+from coopnode.p2p.connection import PeerConnection
+from coopnode.p2p.dialer import load_peer_addresses
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog import proved_records, records
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.proved_records import ProvedRecord
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.catalog.scope import ReplicaMode, parse_replica_mode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import statements
+from coopnode.protocol.limits import MAX_PROVED_BYTES, MAX_PROVED_ROWS, STREAM_PUBLIC
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+from coopnode.storage.tables.peers import PeerAddressRow
+
+P = ParamSpec("P")
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+
+MAX_NODES_PER_QUERY = 3
+"""Maximum number of nodes tried in sequence for one query."""
+MAX_URLS_PER_NODE = 2
+REQUEST_TIMEOUT_S = 3.0
+QUERY_TIMEOUT_S = 6.0
+MAX_CONCURRENT_QUERIES = 8
+"""Concurrency limit, so that anonymous traffic here cannot flood other nodes."""
+MAX_PENDING_QUERIES = 32
+FAILURE_PENALTY_MS = 60_000
+"""How long a node that gave no usable response is tried last."""
+SEARCH_PATH, LISTING_PATH = "/api/v1/proved/listings", "/api/v1/proved/listing"
+PRODUCTS_PATH = "/api/v1/proved/products"
+_CURSOR = re.compile(r"[0-9a-f.]{1,200}")
+
+
+class ForwardingHost(Protocol):
+    """Node services that query forwarding needs."""
+
+    @property
+    def context(self) -> NodeContext:
+        """The node context."""
+
+    def get_connections(self) -> Mapping[bytes, PeerConnection]:
+        """Return the open connections by member ID."""
+
+    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* on a reader thread."""
+
+    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* in the writer's transaction."""
+
+
+@dataclass(frozen=True, slots=True)
+class ForwardingTarget:
+    """A node to query and its addresses."""
+
+    member_id: bytes
+    addresses: tuple[PeerAddressRow, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class VerifiedListing:
+    """A proof-verified listing and its stock. *is_stale* means that a newer head is known locally."""
+
+    sku: str
+    listing: ProvedRecord
+    stock: ProvedRecord
+    is_stale: bool
+
+
+@dataclass(frozen=True, slots=True)
+class ForwardedResult:
+    """The verified part of another node's response. *total* is unverified."""
+
+    member_id: bytes
+    total: int
+    listings: tuple[VerifiedListing, ...]
+    rejections: tuple[ProtocolError, ...] = ()
+    """Why records were dropped."""
+    cursor: str = ""
+    """Unverified cursor of the next page, valid on any node."""
+
+    @property
+    def stale_count(self) -> int:
+        """Number of records older than the latest locally known head."""
+        return sum(listing.is_stale for listing in self.listings)
+
+
+class UnusableResponseError(Exception):
+    """A node gave no usable response."""
+
+
+ResponseVerifier = Callable[[Transaction, NodeContext, bytes, bytes], ForwardedResult]
+"""Called with (tx, context, responder's member ID, response bytes)."""
+
+
+class QueryForwarder:
+    """Forwards queries to other nodes. *own_url* is the advertised URL."""
+
+    def __init__(self, host: ForwardingHost, own_url: str, lookup: HostLookup = resolve_host) -> None:
+        self._host = host
+        self._own_url = own_url
+        self._lookup = lookup
+        self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)
+        self._pending = 0
+        self._failed_ms: dict[bytes, int] = {}
+        self.counts: Counter[str] = Counter()
+        """Forwarded, answered and failed queries since startup."""
+
+    async def search(self, text: str, limit: int, offset: int) -> ForwardedResult | None:
+        """Search on a full replica; return None if no node gave a valid response."""
+        path = f"{SEARCH_PATH}?{urlencode({'q': text, 'limit': limit, 'offset': offset, 'here': 1})}"
+        return await self._forward(path, None, partial(verify_search_response, limit=limit))
+
+    async def fetch_listing(self, member_id: bytes, sku: str) -> ForwardedResult | None:
+        """Fetch one listing, or a proof of its absence, trying its author's node first."""
+        path = f"{LISTING_PATH}?{urlencode({'member': member_id.hex(), 'sku': sku, 'here': 1})}"
+        return await self._forward(path, member_id, partial(verify_listing_response, requested=(member_id, sku)))
+
+    async def search_products(self, params: Mapping[str, str | int], limit: int) -> ForwardedResult | None:
+        """Search products on a full replica and return at most *limit* of their first offers."""
+        return await self._forward(
+            f"{PRODUCTS_PATH}?{urlencode(params)}", None, partial(verify_search_response, limit=limit)
+        )
+
+    async def fetch_product(self, number: str, params: Mapping[str, str | int]) -> ForwardedResult | None:
+        """Fetch all offers for one product."""
+        path = f"{PRODUCTS_PATH}/{number}?{urlencode(params)}"
+        return await self._forward(path, None, partial(verify_search_response, limit=MAX_PROVED_ROWS))
+
+    async def iter_fetchers(self) -> AsyncIterator[Callable[[str], Awaitable[bytes | None]]]:
+        """Yield a fetch function for each of a few full replicas. It takes a path and returns bytes or None."""
+        targets, invitation_urls = await self._select_targets(None)
+        for target in targets[:MAX_NODES_PER_QUERY]:
+            yield partial(self._fetch_from_target, target, invitation_urls)
+
+    async def fetch_member_file(self, member_id: bytes, path: str) -> bytes | None:
+        """Fetch a public file from one member's node; return None on failure."""
+        targets, invitation_urls = await self._select_targets(member_id)
+        target = next((candidate for candidate in targets if candidate.member_id == member_id), None)
+        return None if target is None else await self._fetch_from_target(target, invitation_urls, path)
+
+    async def _fetch_from_target(
+        self, target: ForwardingTarget, invitation_urls: Sequence[str], path: str
+    ) -> bytes | None:
+        for address in target.addresses:
+            try:
+                async with asyncio.timeout(REQUEST_TIMEOUT_S):
+                    return (await self._fetch(address, path, invitation_urls))[0]
+            except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
+                log.debug("nothing came from %s: %s", address.url, error)
+        return None
+
+    # Requests
+
+    async def _forward(self, path: str, author: bytes | None, verify: ResponseVerifier) -> ForwardedResult | None:
+        if self._pending >= MAX_PENDING_QUERIES:
+            self.counts["too_many"] += 1
+            return None
+        self.counts["passed_on"] += 1
+        self._pending += 1
+        best: ForwardedResult | None = None
+        try:
+            async with asyncio.timeout(QUERY_TIMEOUT_S), self._semaphore:
+                targets, invitation_urls = await self._select_targets(author)
+                for target in targets[:MAX_NODES_PER_QUERY]:
+                    try:
+                        result = await self._query_target(target, path, verify, invitation_urls)
+                    except UnusableResponseError as error:
+                        log.debug("%s could not answer: %s", target.member_id.hex()[:8], error)
+                        self.counts["no_use"] += 1
+                        self._failed_ms[target.member_id] = self._host.context.env.monotonic_ms()
+                        continue
+                    if best is None or _rank_result(result) < _rank_result(best):
+                        best = result
+                    if not result.rejections and not result.stale_count:
+                        break
+        except TimeoutError:
+            self.counts["timed_out"] += 1
+        finally:
+            self._pending -= 1
+        self.counts["unanswered" if best is None else "answered"] += 1
+        return best
+
+    async def _select_targets(self, author: bytes | None) -> tuple[list[ForwardingTarget], list[str]]:
+        """Return the nodes to query, best first, and the invitation URLs for the address policy.
+
+        The author comes first, then connected full replicas, then the most recently seen ones.
+        """
+        context, connections = self._host.context, self._host.get_connections()
+        addresses, replicas = await self._host.read(_load_addresses_and_replicas)
+        invitation_urls = _filter_invitation_urls(addresses)
+        if context.membership is None:
+            return [], invitation_urls
+        by_member: dict[bytes, list[PeerAddressRow]] = {}
+        for address in addresses:
+            if address.member_id is not None:
+                by_member.setdefault(address.member_id, []).append(address)
+        for peer, connection in connections.items():
+            replicas[peer] = connection.replica
+        members = [
+            member_id
+            for member_id in by_member
+            if context.membership.roster.is_member(member_id) and member_id != context.member_id
+        ]
+        candidates = [
+            member_id
+            for member_id in members
+            if member_id == author or replicas.get(member_id, ReplicaMode.FULL) is ReplicaMode.FULL
+        ]
+        last_seen_ms = {
+            member_id: max(address.last_seen_ms for address in by_member[member_id]) for member_id in candidates
+        }
+        # Shuffle to spread the load over connected peers.
+        candidates = context.env.shuffle(sorted(candidates))
+        cutoff_ms = context.env.monotonic_ms() - FAILURE_PENALTY_MS
+        self._failed_ms = {
+            member_id: failed_ms for member_id, failed_ms in self._failed_ms.items() if failed_ms > cutoff_ms
+        }
+        candidates.sort(
+            key=lambda member_id: (
+                member_id in self._failed_ms,
+                member_id != author,
+                member_id not in connections,
+                0 if member_id in connections else -last_seen_ms[member_id],
+            )
+        )
+        return [
+            ForwardingTarget(member_id, tuple(by_member[member_id][:MAX_URLS_PER_NODE])) for member_id in candidates
+        ], invitation_urls
+
+    async def _query_target(
+        self, target: ForwardingTarget, path: str, verify: ResponseVerifier, invitation_urls: Sequence[str]
+    ) -> ForwardedResult:
+        """Query one node. Raises UnusableResponseError."""
+        for address in target.addresses:
+            try:
+                async with asyncio.timeout(REQUEST_TIMEOUT_S):
+                    data, cursor = await self._fetch(address, path, invitation_urls)
+            except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
+                log.debug("nothing came from %s: %s", address.url, error)
+                continue
+            try:
+                result = await self._host.read(verify, self._host.context, target.member_id, data)
+            except ProtocolError as rejection:
+                await self._host.write(_record_rejections, [rejection], self._host.context.env.now_ms())
+                raise UnusableResponseError(str(rejection)) from rejection
+            if result.rejections:
+                await self._host.write(_record_rejections, result.rejections, self._host.context.env.now_ms())
+            return replace(result, cursor=cursor)
+        raise UnusableResponseError("none of its addresses answered")
+
+    async def _fetch(self, address: PeerAddressRow, path: str, invitation_urls: Sequence[str]) -> tuple[bytes, str]:
+        """Return the response body and the cursor from its next-page link."""
+        policy = get_address_policy(parse_address_source(address.source), self._own_url, invitation_urls)
+        policy.check_url(address.url)
+        async with (
+            open_client(policy, self._lookup) as client,
+            client.get(
+                address.url.rstrip("/") + path, allow_redirects=False, headers={"Accept-Encoding": "identity"}
+            ) as response,
+        ):
+            if response.status != 200 or "Content-Encoding" in response.headers:
+                raise ValueError(f"it answers with status {response.status}")
+            data = bytearray()
+            async for chunk in response.content.iter_any():
+                data += chunk
+                if len(data) > MAX_PROVED_BYTES:
+                    raise ValueError("it sends more than was asked for")
+            return bytes(data), _parse_next_cursor(response)
+
+
+def _parse_next_cursor(response: aiohttp.ClientResponse) -> str:
+    """Return the cursor from the next-page link, or "" if it is missing or malformed."""
+    if "next" not in response.links:
+        return ""
+    cursor = parse_qs(urlsplit(str(response.links["next"]["url"])).query).get("cursor", [""])[0]
+    return cursor if _CURSOR.fullmatch(cursor) else ""
+
+
+def _rank_result(result: ForwardedResult) -> tuple[int, int, int]:
+    """Sort by fewest invalid rows, then fewest stale rows, then most rows."""
+    return len(result.rejections), result.stale_count, -len(result.listings)
+
+
+# Verification (runs in a read snapshot)
+
+
+def verify_search_response(
+    tx: Transaction, context: NodeContext, responder_id: bytes, data: bytes, *, limit: int
+) -> ForwardedResult:
+    """Return the verified listings of a search response. Raises ProtocolError if it is malformed.
+
+    A listing and its stock must be proved under the same head. Otherwise a responder could pair an old price with new
+    stock, or omit the stock.
+    """
+    bundle = proved_records.decode_proved_records(data)
+    verifier = _RowVerifier(tx, context)
+    listings: list[VerifiedListing] = []
+    rejections: list[ProtocolError] = []
+    stocks = {(row.head.head_id, row.key): row for row in bundle.rows if row.collection == STOCK}
+    for row in [
+        candidate for candidate in bundle.rows if candidate.collection == LISTING and candidate.value is not None
+    ][:limit]:
+        try:
+            sku = row.key.decode()
+            stock = stocks.get((row.head.head_id, records.make_stock_key(sku)))
+            if stock is None:
+                raise ProtocolError(
+                    RejectionReason.PROOF_MISMATCH, "a listing came without what its author says of its stock"
+                )
+            listings.append(verifier.verify(sku, row, stock))
+        except UnicodeDecodeError:
+            continue  # the author's error: an invalid record is treated as absent
+        except ProtocolError as rejection:
+            rejections.append(rejection)
+    return ForwardedResult(responder_id, bundle.total, tuple(listings), tuple(rejections))
+
+
+def verify_listing_response(
+    tx: Transaction, context: NodeContext, responder_id: bytes, data: bytes, *, requested: tuple[bytes, str]
+) -> ForwardedResult:
+    """Verify the response for one listing. Raises ProtocolError if unproved or for another record."""
+    member_id, sku = requested
+    rows = {
+        (row.head.stream.member_id, row.collection, row.key): row
+        for row in proved_records.decode_proved_records(data).rows
+    }
+    listing = rows.get((member_id, LISTING, records.make_listing_key(sku)))
+    stock = rows.get((member_id, STOCK, records.make_stock_key(sku)))
+    if listing is None or stock is None or listing.head.head_id != stock.head.head_id:
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the answer is not about the record that was asked for")
+    return ForwardedResult(responder_id, 1, (_RowVerifier(tx, context).verify(sku, listing, stock),))
+
+
+class _RowVerifier:
+    """Verifies rows within one snapshot, checking each head once."""
+
+    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        self._tx = tx
+        self._context = context
+        self._stale_by_head: dict[bytes, bool | ProtocolError] = {}
+
+    def verify(self, sku: str, listing: ProvedRecord, stock: ProvedRecord) -> VerifiedListing:
+        """Verify a listing and its stock. Raises ProtocolError unless the author signed both."""
+        head = listing.head
+        if head.head_id not in self._stale_by_head:
+            try:
+                self._stale_by_head[head.head_id] = self._is_stale(head)
+            except ProtocolError as rejection:
+                self._stale_by_head[head.head_id] = rejection
+        staleness = self._stale_by_head[head.head_id]
+        if isinstance(staleness, ProtocolError):
+            raise staleness
+        listing.verify()
+        stock.verify()
+        return VerifiedListing(sku, listing, stock, staleness)
+
+    def _is_stale(self, head: SignedHead) -> bool:
+        """Return whether a newer head is known. Raises ProtocolError for an invalid or equivocating head."""
+        membership = self._context.require_membership()
+        identity = membership.get_identity(head.stream.member_id)
+        if identity is None or not membership.roster.can_sell(head.stream.member_id):
+            raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of a record is not on the roster")
+        if head.stream.number != STREAM_PUBLIC:
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a record is not from a public catalogue")
+        catalog_head.verify_head(head, membership.coop_id, identity)
+        catalog_head.check_not_future(head, self._context.env.now_ms())
+        stored = self._tx.gossip_items.get_by_slot(ItemKind.HEAD, get_head_slot(head))
+        local_head = None if stored is None else catalog_head.decode_head(stored)
+        if local_head is not None and local_head.version == head.version and local_head.head_id != head.head_id:
+            raise ProtocolError(RejectionReason.EQUIVOCATION, "the author has signed another head of this version")
+        return local_head is not None and head.version < local_head.version
+
+
+def _load_addresses_and_replicas(tx: Transaction) -> tuple[list[PeerAddressRow], dict[bytes, ReplicaMode]]:
+    """Return all peer addresses and each member's advertised replica mode."""
+    contacts = (
+        statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(statements.CONTACT.encode())
+    )
+    return load_peer_addresses(tx), {
+        contact.member_id: parse_replica_mode(contact.fields.get("replica")) for contact in contacts
+    }
+
+
+def load_invitation_urls(tx: Transaction) -> list[str]:
+    """Return the operator-supplied URLs, which determine the address policy."""
+    return _filter_invitation_urls(load_peer_addresses(tx))
+
+
+def _filter_invitation_urls(addresses: Sequence[PeerAddressRow]) -> list[str]:
+    return [address.url for address in addresses if parse_address_source(address.source) is AddressSource.OPERATOR]
+
+
+def _record_rejections(tx: Transaction, rejections: Sequence[ProtocolError], now_ms: int) -> None:
+    for rejection in rejections:
+        tx.meta.record_rejection(rejection.reason.value, rejection.detail, now_ms)

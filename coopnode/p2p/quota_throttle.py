@@ -1,0 +1,371 @@
+"""Enforce publishing quotas by delaying the relay and sync of excess items.
+
+Nothing is rejected: items are still validated, stored and displayed. Authors are charged only for verified items, so
+forgeries cannot use up their quota; the connection that delivers an item is always charged.
+
+An author over quota enters a cooldown. Meanwhile their heads wait unvalidated, with only the newest kept per stream and
+connection. When the cooldown ends, the newest head of each stream is released. The cooldown repeats while the arrival
+rate exceeds the quota. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import Counter, OrderedDict
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from typing import Protocol
+
+from coopnode.core.context import NodeContext
+from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
+from coopnode.core.post_commit import PostCommit
+from coopnode.p2p.connection import PeerConnection
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.quota import (
+    MINUTE_MS,
+    AuthorRateLimiter,
+    QuotaCost,
+    TokenBucket,
+    get_head_cost,
+    get_statement_cost,
+    make_connection_bucket,
+)
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.p2p.catchup import ReceivedItems
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.storage import StorageError
+
+log = logging.getLogger(__name__)
+MIN_COOLDOWN_MS = 1_000
+"""Minimum cooldown, and so the shortest interval between released heads of an author over quota."""
+MAX_DELAYED_STATEMENTS = 2_000
+"""Per author. Evicted statements remain stored and reach other nodes through anti-entropy."""
+REQUESTED_COST_DIVISOR = 8
+"""Requested items cost a connection this many times less, because a new node requests everything."""
+MAX_READ_PAUSE_MS = 10_000
+"""A connection that is not read for longer would be considered dead."""
+IDLE_EXPIRY_MS = 10 * MINUTE_MS
+"""The state of an author idle for this long is dropped, since their buckets are full again."""
+
+
+class ThrottleHost(Protocol):
+    """Node services that the throttle needs."""
+
+    @property
+    def context(self) -> NodeContext:
+        """The node context."""
+
+    async def ingest_items(
+        self, items: Sequence[tuple[ItemKind, bytes]], source: PeerConnection | None, *, pushed: bool
+    ) -> list[IngestResult]:
+        """Validate and store items."""
+
+    def relay_items(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> None:
+        """Broadcast items and schedule a sync for new heads."""
+
+    def skip_item(self, item_id: bytes) -> None:
+        """Record that an item has arrived but will not be relayed soon."""
+
+
+@dataclass(frozen=True, slots=True)
+class DelayedItem:
+    """A validated and stored item that waits to be relayed and synced."""
+
+    item: GossipItem
+    head: SignedHead | None
+    source: PeerConnection | None
+    pushed: bool
+
+
+@dataclass(frozen=True, slots=True)
+class ThrottleBacklog:
+    """One author's delayed items, for display. An empty author stands for all non-members."""
+
+    author: bytes
+    kind: str
+    count: int
+    wait_ms: int
+
+
+@dataclass(slots=True)
+class AuthorThrottleState:
+    """Quota account and queues of one recently active author."""
+
+    account: AuthorRateLimiter
+    last_used_ms: int
+    cooldown_until_ms: int | None = None
+    """None outside a cooldown. All times here are monotonic."""
+    cooldown_started_ms: int = 0
+    """Start of the current cooldown."""
+    arrivals: Counter[PeerConnection] = field(default_factory=Counter)
+    """Heads received during this cooldown, per connection; each connection delivers a head once."""
+    unvalidated_heads: dict[StreamId, dict[PeerConnection, SignedHead]] = field(default_factory=dict)
+    """The newest head per stream and connection."""
+    delayed_heads: dict[bytes, DelayedItem] = field(default_factory=dict)
+    """Validated heads, by slot."""
+    delayed_statements: OrderedDict[bytes, DelayedItem] = field(default_factory=OrderedDict)
+    """Validated statements, by slot."""
+
+    def get_next_release_ms(self, now_ms: int) -> int | None:
+        """Return when the next item can be released, or None."""
+        due = [] if self.cooldown_until_ms is None else [self.cooldown_until_ms]
+        if self.delayed_statements:
+            first = next(iter(self.delayed_statements.values()))
+            due.append(now_ms + self.account.get_wait_ms(now_ms, get_statement_cost(first.item.data)))
+        return min(due, default=None)
+
+    def start_cooldown(self, now_ms: int, wait_ms: int) -> None:
+        """Start or restart the cooldown."""
+        self.arrivals.clear()
+        self.cooldown_started_ms, self.cooldown_until_ms = now_ms, now_ms + max(wait_ms, MIN_COOLDOWN_MS)
+
+
+class QuotaThrottle:
+    """Throttles the authors and connections of one node."""
+
+    def __init__(self, host: ThrottleHost) -> None:
+        self._host = host
+        self._authors: dict[bytes, AuthorThrottleState] = {}
+        self._connection_buckets: dict[PeerConnection, TokenBucket] = {}
+        self._wake = asyncio.Event()
+        self.oversized_streams: dict[StreamId, SignedHead] = {}
+        """Streams that are not synced because they exceed the size quota."""
+
+    # Incoming items
+
+    async def admit(self, connection: PeerConnection, received: ReceivedItems, *, pushed: bool) -> ReceivedItems:
+        """Charge the connection and return the items to validate now. Only *pushed* heads are filtered."""
+        count = len(received.heads) + len(received.statements) + len(received.identities)
+        await self.pace_connection(connection, count if pushed else count // REQUESTED_COST_DIVISOR)
+        return replace(received, heads=self.filter_heads(connection, received.heads)) if pushed else received
+
+    async def pace_connection(self, connection: PeerConnection, items: int = 1) -> None:
+        """Charge a connection for *items* and sleep if it is over its rate, which applies backpressure.
+
+        A peer is also slowed while its own statements are delayed: they supersede nothing and would pile up.
+        """
+        now_ms = self._now_ms()
+        bucket = self._connection_buckets.get(connection)
+        if bucket is None:
+            context = self._host.context
+            member_count = len(context.require_membership().roster.current)
+            self._connection_buckets = {
+                other: other_bucket for other, other_bucket in self._connection_buckets.items() if other.is_open
+            }
+            bucket = self._connection_buckets[connection] = make_connection_bucket(
+                member_count, context.get_quota(context.member_id), now_ms
+            )
+        wait_ms = bucket.force_consume(now_ms, items)
+        state = None if connection.peer is None else self._authors.get(connection.peer)
+        if state is not None:
+            wait_ms = max(wait_ms, len(state.delayed_statements) * MINUTE_MS // state.account.quota.statements_a_minute)
+        if wait_ms:
+            await asyncio.sleep(min(wait_ms, MAX_READ_PAUSE_MS) / 1000)
+
+    def filter_heads(self, connection: PeerConnection, new_heads: Sequence[bytes]) -> list[bytes]:
+        """Return the pushed heads to validate now: only the newest of each stream.
+
+        Heads of authors in cooldown are queued. Older ones are dropped, since no honest node sends two heads of a
+        stream in one message.
+        """
+        malformed: list[bytes] = []
+        latest: dict[StreamId, list[SignedHead]] = {}
+        for data in new_heads:
+            try:
+                head = catalog_head.decode_head(data)
+            except ProtocolError:
+                malformed.append(data)  # ingest will reject and count it
+                continue
+            state = self._authors.get(head.stream.member_id)
+            if state is not None and state.cooldown_until_ms is not None:
+                self._queue_head(state, connection, head)
+                continue
+            candidates = latest.setdefault(head.stream, [])
+            if candidates and head.version > candidates[0].version:
+                candidates.clear()
+            if not candidates or (head.version == candidates[0].version and len(candidates) == 1):
+                candidates.append(head)  # two heads with the same version are evidence of equivocation
+        return [*malformed, *(head.signed.to_bytes() for candidates in latest.values() for head in candidates)]
+
+    def charge_authors(self, post_commit: PostCommit, source: PeerConnection | None, *, pushed: bool) -> PostCommit:
+        """Charge the authors; return the part of *post_commit* to relay and sync now, and delay the rest."""
+        now_ms = self._now_ms()
+        heads_by_data = {head.signed.to_bytes(): head for head in post_commit.heads}
+        if post_commit.roster_changed:
+            self._connection_buckets.clear()  # connection rates depend on the number of members
+        if not post_commit.items:
+            return post_commit
+        delayed_heads = []
+        items = []
+        for item in post_commit.items:
+            delayed = DelayedItem(item, heads_by_data.get(item.data), source, pushed)
+            if self._charge_or_delay(delayed, now_ms):
+                items.append(item)
+                continue
+            self._host.skip_item(item.item_id)
+            if delayed.head is not None:
+                delayed_heads.append(delayed.head)
+        return replace(
+            post_commit, items=items, heads=[head for head in post_commit.heads if head not in delayed_heads]
+        )
+
+    def can_fetch(self, head: SignedHead) -> bool:
+        """Return whether the records of *head* may be synced: within the size quota and not delayed."""
+        author = head.stream.member_id
+        if author == self._host.context.member_id:
+            return True
+        if not self._host.context.get_quota(author).allows_head(head):
+            self.oversized_streams[head.stream] = head
+            return False
+        self.oversized_streams.pop(head.stream, None)
+        state = self._authors.get(author)
+        return state is None or not any(
+            delayed.head is not None and delayed.head == head for delayed in state.delayed_heads.values()
+        )
+
+    # Delayed items
+
+    async def run(self) -> None:
+        """Release delayed items as they become due. Never returns."""
+        while True:
+            now_ms = self._now_ms()
+            for author, state in list(self._authors.items()):
+                await self._release_due(author, state, now_ms)
+            due = [
+                due_ms for state in self._authors.values() if (due_ms := state.get_next_release_ms(now_ms)) is not None
+            ]
+            self._wake.clear()
+            pause_ms = max(10, min(due, default=now_ms + MINUTE_MS) - self._now_ms())
+            try:
+                async with asyncio.timeout(pause_ms / 1000):
+                    await self._wake.wait()
+            except TimeoutError:
+                continue
+
+    def get_backlog(self) -> list[ThrottleBacklog]:
+        """Return the authors with delayed items and their minimum wait."""
+        now_ms = self._now_ms()
+        backlog = []
+        for author, state in self._authors.items():
+            if state.cooldown_until_ms is not None:
+                backlog.append(ThrottleBacklog(author, "heads", 1, max(0, state.cooldown_until_ms - now_ms)))
+            if state.delayed_statements:
+                drain_ms = len(state.delayed_statements) * MINUTE_MS // state.account.quota.statements_a_minute
+                backlog.append(ThrottleBacklog(author, "statements", len(state.delayed_statements), drain_ms))
+        return backlog
+
+    # Internals
+
+    def _now_ms(self) -> int:
+        return self._host.context.env.monotonic_ms()
+
+    def _get_author_state(self, author: bytes, now_ms: int) -> AuthorThrottleState:
+        context = self._host.context
+        if not context.require_membership().roster.is_member(author):
+            author = b""  # applicants share one account, because their number is unbounded
+        state = self._authors.get(author)
+        if state is None:
+            state = self._authors[author] = AuthorThrottleState(
+                AuthorRateLimiter(context.get_quota(author), now_ms), now_ms
+            )
+        state.account.set_quota(context.get_quota(author), now_ms)
+        state.last_used_ms = now_ms
+        return state
+
+    def _charge_or_delay(self, delayed: DelayedItem, now_ms: int) -> bool:
+        """Charge the author of an accepted item and return True, or delay the item and return False."""
+        item = delayed.item
+        if item.kind is ItemKind.IDENTITY or item.author == self._host.context.member_id:
+            return True  # identity statements are rare and needed to validate everything else
+        state = self._get_author_state(item.author, now_ms)
+        if item.kind is ItemKind.STATEMENT:
+            if not state.delayed_statements and state.account.try_consume(now_ms, get_statement_cost(item.data)) == 0:
+                return True
+            if not state.delayed_statements:
+                self._wake.set()
+            state.delayed_statements[item.slot] = (
+                delayed  # a newer statement keeps the queue position of the one it replaces
+            )
+            if len(state.delayed_statements) > MAX_DELAYED_STATEMENTS:
+                state.delayed_statements.popitem(last=False)
+            return False
+        if state.cooldown_until_ms is None:
+            wait_ms = state.account.try_consume(
+                now_ms, self._get_head_cost(delayed.head or catalog_head.decode_head(item.data))
+            )
+            if wait_ms == 0:
+                return True
+            state.start_cooldown(now_ms, wait_ms)
+            self._wake.set()
+        state.delayed_heads[item.slot] = delayed
+        return False
+
+    def _get_head_cost(self, head: SignedHead, *, skipped_heads: bool = False) -> QuotaCost:
+        if not self._host.context.get_quota(head.stream.member_id).allows_head(head):
+            return QuotaCost(heads=1)  # its records are not synced
+        cost = get_head_cost(head)
+        # If earlier heads were skipped, this head's deltas do not apply to our state, so charge for a full sync.
+        return cost._replace(bytes=head.record_bytes) if skipped_heads else cost
+
+    def _queue_head(self, state: AuthorThrottleState, connection: PeerConnection, head: SignedHead) -> None:
+        heads_by_connection = state.unvalidated_heads.setdefault(head.stream, {})
+        queued = heads_by_connection.get(connection)
+        if queued is None or head.version > queued.version:
+            heads_by_connection[connection] = head
+            state.arrivals[connection] += 1
+        self._host.skip_item(head.head_id)
+
+    async def _release_due(self, author: bytes, state: AuthorThrottleState, now_ms: int) -> None:
+        while state.delayed_statements:
+            slot, delayed = next(iter(state.delayed_statements.items()))
+            if state.account.try_consume(now_ms, get_statement_cost(delayed.item.data)):
+                break
+            del state.delayed_statements[slot]
+            self._host.relay_items(PostCommit([delayed.item]), delayed.source, pushed=delayed.pushed)
+        if state.cooldown_until_ms is not None and state.cooldown_until_ms <= now_ms:
+            await self._end_cooldown(state, now_ms)
+        if state.get_next_release_ms(now_ms) is None and state.last_used_ms + IDLE_EXPIRY_MS < now_ms:
+            del self._authors[author]
+
+    async def _end_cooldown(self, state: AuthorThrottleState, now_ms: int) -> None:
+        """Release the newest head of each stream; restart the cooldown if the author is still over quota."""
+        queued, state.unvalidated_heads = state.unvalidated_heads, {}
+        arrivals, elapsed_ms = max(state.arrivals.values(), default=0), now_ms - state.cooldown_started_ms
+        skipped_heads = arrivals + len(state.delayed_heads) > 1
+        # The cooldown is still active, so these heads are delayed too; the newest is released below.
+        for heads_by_connection in queued.values():
+            await self._ingest_newest_head(heads_by_connection)
+        wait_ms = 0
+        for slot, delayed in list(state.delayed_heads.items()):
+            wait_ms = (
+                state.account.try_consume(now_ms, self._get_head_cost(delayed.head, skipped_heads=skipped_heads))
+                if delayed.head
+                else 0
+            )
+            if wait_ms:
+                break
+            del state.delayed_heads[slot]
+            post_commit = PostCommit([delayed.item], heads=[delayed.head] if delayed.head else [])
+            self._host.relay_items(post_commit, delayed.source, pushed=delayed.pushed)
+        # Heads that arrived during validation also extend the cooldown.
+        if wait_ms or state.unvalidated_heads or arrivals * MINUTE_MS > elapsed_ms * state.account.quota.heads_a_minute:
+            state.start_cooldown(now_ms, wait_ms)
+        else:
+            state.cooldown_until_ms = None
+
+    async def _ingest_newest_head(self, heads_by_connection: dict[PeerConnection, SignedHead]) -> None:
+        """Ingest the newest valid head, falling back to older ones so that a forgery blocks nothing."""
+        for connection, head in sorted(heads_by_connection.items(), key=lambda entry: entry[1].version, reverse=True):
+            try:
+                [result] = await self._host.ingest_items(
+                    [(ItemKind.HEAD, head.signed.to_bytes())], connection, pushed=True
+                )
+            except StorageError:
+                raise
+            except Exception:
+                log.exception("a head that had waited could not be judged")
+                continue
+            if result.status in (IngestStatus.ACCEPTED, IngestStatus.KNOWN):
+                return

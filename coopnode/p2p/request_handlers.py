@@ -1,0 +1,173 @@
+"""Read-only handlers for peer requests. They run on a reader thread."""
+
+from __future__ import annotations
+
+from coopnode.core import sequence_gaps
+from coopnode.core.context import NodeContext
+from coopnode.p2p.sync.deltas import build_wire_segment
+from coopnode.protocol.catalog import head, trie
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES
+from coopnode.protocol.p2p import reconciliation
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.messages import (
+    BlocksRequest,
+    BlocksResponse,
+    ChangesRequest,
+    ChangesResponse,
+    DeltaRequest,
+    DeltaResponse,
+    ItemsRequest,
+    ItemsResponse,
+    PeerRequest,
+    PeerResponse,
+    ReconcileRequest,
+    StatusMessage,
+    TrieRequest,
+    TrieResponse,
+)
+from coopnode.storage import Transaction, run_history
+from coopnode.storage.tables.catalogs import StreamState
+from coopnode.storage.tables.gossip_items import MAX_SEQ
+
+
+def handle_request(tx: Transaction, request: PeerRequest) -> PeerResponse:
+    """Return the response to a peer's request."""
+    match request:
+        case ChangesRequest():
+            return _handle_since(tx, request)
+        case DeltaRequest():
+            return _handle_get_deltas(tx, request)
+        case TrieRequest():
+            return _handle_walk_trie(tx, request)
+        case BlocksRequest():
+            return _handle_get_blocks(tx, request)
+        case ReconcileRequest():
+            nonce = tx.meta.get("store_nonce") or bytes(8)
+            return reconciliation.build_reconcile_response(
+                tx.gossip_items.list_ids(), request, nonce, sequence_gaps.get_latest_cursor(tx)
+            )
+        case ItemsRequest():
+            return _handle_get_items(tx, request)
+
+
+def _handle_since(tx: Transaction, request: ChangesRequest) -> ChangesResponse:
+    nonce = tx.meta.get("store_nonce") or bytes(8)
+    latest_seq = sequence_gaps.get_latest_cursor(tx)
+    if request.frontier == tx.gossip_items.get_frontier():
+        return ChangesResponse(request.request, nonce, latest_seq, True, False, [], [], [])
+    # A cursor is valid for one store generation only; after a restore it is meaningless.
+    cursor = min(request.cursor, latest_seq) if request.store_nonce == nonce else 0
+    response = ChangesResponse(request.request, nonce, cursor, False, False, [], [], [])
+    size = 0
+    items = tx.gossip_items.list_after(cursor, MAX_ITEMS)
+    count = 0
+    for item in items:
+        if size > MAX_RESPONSE_BYTES:
+            break
+        getattr(response, item.kind.value).append(item.data)
+        size += len(item.data)
+        count += 1
+        cursor = item.seq
+    has_more = count < len(items) or len(items) == MAX_ITEMS
+    return ChangesResponse(
+        request.request,
+        nonce,
+        cursor if has_more else latest_seq,
+        False,
+        has_more,
+        response.heads,
+        response.statements,
+        response.identities,
+    )
+
+
+def indicates_rollback(tx: Transaction, request: ChangesRequest) -> bool:
+    """Return whether a peer's cursor refers to data this store does not have, which implies a restore."""
+    if request.store_nonce == tx.meta.get("store_nonce"):
+        return not sequence_gaps.is_valid_cursor(tx, request.cursor)
+    return request.store_nonce not in {
+        bytes(run_history.ID_BYTES),
+        *run_history.get_recorded_ids(tx.meta, run_history.STORE_NONCES_KEY),
+    }
+
+
+def _handle_get_items(tx: Transaction, request: ItemsRequest) -> ItemsResponse:
+    response = ItemsResponse(request.request, [], [], [])
+    size = 0
+    for item_id in request.ids:
+        item = tx.gossip_items.get_by_id(item_id)
+        if item is not None:
+            getattr(response, item.kind.value).append(item.data)
+            size += len(item.data)
+        if size > MAX_RESPONSE_BYTES:
+            break
+    return response
+
+
+def _handle_get_deltas(tx: Transaction, request: DeltaRequest) -> DeltaResponse:
+    stream_state = tx.catalogs.get_stream(StreamId(request.member_id, request.stream))
+    if stream_state is None or stream_state.head is None or stream_state.remote_summaries:
+        return DeltaResponse(request.request, None, [])  # a partial replica cannot serve deltas
+    segments: list[list[object]] = []
+    size, last_rev = 0, request.from_rev
+    version = head.decode_head(stream_state.head).version
+    if version.epoch == request.epoch:
+        for rev, bodies in tx.catalogs.get_delta_chain(stream_state, request.epoch, min(request.from_rev, MAX_SEQ)):
+            segments.append(build_wire_segment(rev, bodies))
+            size, last_rev = size + len(bodies), rev
+    if size > MAX_RESPONSE_BYTES or len(segments) > MAX_ITEMS or last_rev != version.rev:
+        segments = []  # trie sync is cheaper at this distance, or this node used trie sync and has no deltas
+    return DeltaResponse(request.request, stream_state.head, segments)
+
+
+def _handle_walk_trie(tx: Transaction, request: TrieRequest) -> TrieResponse:
+    stream_state = tx.catalogs.get_stream(StreamId(request.member_id, request.stream))
+    if stream_state is None or stream_state.head is None:
+        return TrieResponse(request.request, None, b"", [])
+    if head.decode_head(stream_state.head).state_root != request.state_root:
+        return TrieResponse(request.request, stream_state.head, b"", [])
+    if not request.collection:
+        return TrieResponse(request.request, None, trie.encode_state_body(stream_state.all_summaries), [])
+    if request.collection in stream_state.remote_summaries:
+        return TrieResponse(request.request, None, b"", [])  # not replicated here; the peer must ask another node
+    return TrieResponse(request.request, None, b"", _load_trie_nodes(tx, stream_state, request))
+
+
+def _load_trie_nodes(tx: Transaction, stream_state: StreamState, request: TrieRequest) -> list[list[object]]:
+    items: list[list[object]] = []
+    size = 0
+    for prefix in request.prefixes:
+        node = tx.catalogs.get_trie_node(stream_state, request.collection, prefix)
+        if isinstance(node, bytes):
+            items.append([prefix, 1, node])
+            size += len(node)
+        else:
+            items.append([prefix, 0, [[child.count, child.size, child.hash] for child in node]])
+            size += 16 * 40
+        if size > MAX_RESPONSE_BYTES:
+            break
+    return items
+
+
+def _handle_get_blocks(tx: Transaction, request: BlocksRequest) -> BlocksResponse:
+    blocks: list[bytes] = []
+    size = 0
+    stored_blocks = tx.blocks.list_after(min(request.after_slot, MAX_SEQ), MAX_ITEMS)
+    for data in stored_blocks:
+        blocks.append(data)
+        size += len(data)
+        if size > MAX_RESPONSE_BYTES:
+            break
+    identities = [item.data for item in tx.gossip_items.list_by_kind(ItemKind.IDENTITY)][:MAX_ITEMS]
+    return BlocksResponse(
+        request.request, len(blocks) < len(stored_blocks) or len(stored_blocks) == MAX_ITEMS, blocks, identities
+    )
+
+
+def build_status(tx: Transaction, context: NodeContext, peer: bytes) -> StatusMessage:
+    """Build the status message for *peer*."""
+    roster = context.require_membership().roster
+    peer_heads = [item.data for item in tx.gossip_items.list_by_kind(ItemKind.HEAD, peer)]
+    nonce = tx.meta.get("store_nonce") or bytes(8)
+    return StatusMessage(roster.slot, roster.block_id, nonce, peer_heads[:16], context.scope.replica.value)

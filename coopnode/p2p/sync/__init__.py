@@ -1,0 +1,1 @@
+"""Replicates catalogs and ballots from peers. See protocol/spec/gossip.md."""

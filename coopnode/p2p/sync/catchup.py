@@ -1,0 +1,88 @@
+"""Catch up with one peer by driving the protocol's catch-up state machine over a connection.
+
+Received items go to the caller for validation. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
+
+from coopnode.p2p.connection import PeerConnection
+from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES
+from coopnode.protocol.p2p.catchup import CatchUpExchange, ReceivedItems, should_reconcile
+from coopnode.protocol.p2p.messages import RESPONSE_TYPES, PushMessage
+from coopnode.storage import Transaction
+
+P = ParamSpec("P")
+T = TypeVar("T")
+ReceiveCallback = Callable[[ReceivedItems], Awaitable[None]]
+
+
+class CatchUpHost(Protocol):
+    """Database access needed for catch-up."""
+
+    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* on a reader thread."""
+
+    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* in the writer's transaction."""
+
+
+async def catch_up_with_peer(
+    host: CatchUpHost, connection: PeerConnection, salt: bytes, on_received: ReceiveCallback
+) -> None:
+    """Fetch every item we lack from the peer; after set reconciliation, also send what it lacks.
+
+    The cursor advances only after the received items are stored. Raises ProtocolError (unasked) for unrequested items
+    and NoResponseError if the connection closes.
+    """
+    peer = connection.peer
+    assert peer is not None
+    exchange = await host.read(start_catch_up, peer, connection.store_nonce, salt)
+    saved_cursor = exchange.checkpoint
+    while requests := exchange.next_requests():
+        for request in requests:
+            received = exchange.receive(
+                request, await connection.request_with_retry(request, RESPONSE_TYPES[type(request)])
+            )
+            if received.identities or received.statements or received.heads:
+                await on_received(received)
+        if exchange.checkpoint is not None and exchange.checkpoint != saved_cursor:
+            saved_cursor = exchange.checkpoint
+            await host.write(_set_cursor, peer, *saved_cursor)
+    # Send last, so that items superseded during this exchange are not sent.
+    for start in range(0, len(exchange.local_only_ids), MAX_ITEMS):
+        for put in await host.read(build_put_messages, exchange.local_only_ids[start : start + MAX_ITEMS]):
+            await connection.drain()  # backpressure: a slow peer must not exhaust our memory
+            connection.send(put)
+    if exchange.checkpoint is not None and exchange.checkpoint != saved_cursor:
+        await host.write(_set_cursor, peer, *exchange.checkpoint)
+
+
+def start_catch_up(tx: Transaction, peer: bytes, peer_nonce: bytes | None, salt: bytes) -> CatchUpExchange:
+    """Create the catch-up exchange for *peer* from the stored cursor and items."""
+    cursor = tx.peers.get_cursor(peer)
+    arrived = tx.peers.count_items_since_cursor(peer)
+    ids = tx.gossip_items.list_ids() if should_reconcile(cursor, peer_nonce, tx.gossip_items.count(), arrived) else None
+    return CatchUpExchange(cursor, tx.gossip_items.get_frontier(), ids, salt)
+
+
+def _set_cursor(tx: Transaction, peer: bytes, nonce: bytes, cursor: int) -> None:
+    tx.peers.set_cursor(peer, nonce, cursor)
+
+
+def build_put_messages(tx: Transaction, ids: Sequence[bytes]) -> list[PushMessage]:
+    """Batch the items with these IDs into messages, skipping those no longer stored."""
+    puts: list[PushMessage] = []
+    count = size = 0
+    for item in map(tx.gossip_items.get_by_id, ids):
+        if item is None:
+            continue
+        if not puts or count == MAX_ITEMS or size > MAX_RESPONSE_BYTES:
+            puts.append(PushMessage([], [], []))
+            count = size = 0
+        getattr(puts[-1], item.kind.value).append(item.data)
+        count += 1
+        size += len(item.data)
+    return puts

@@ -1,0 +1,106 @@
+"""Delta sync for fully replicated streams: apply deltas and store them for other peers.
+
+Runs in the writer's transaction and does no networking. `partial_deltas` handles partial replicas. See
+protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container
+
+from coopnode.protocol.catalog import chunks
+from coopnode.protocol.catalog.chunks import DeltaSummary
+from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.encoding import decode, encode, inflate
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_DELTA_BYTES, MIB
+from coopnode.storage import Transaction
+from coopnode.storage.trie.collections import CollectionChanges
+
+MAX_INFLATED_DELTA_BYTES = 16 * MIB
+"""Limit on the decompressed size of one delta response. Bounds memory; beyond it, trie sync is cheaper."""
+DeltaSegments = list[tuple[int, list[list[object]]]]
+"""[(rev, [[collection, deflated body], ...]), ...]"""
+DeltaResult = tuple[dict[str, CollectionChanges], int]
+"""The changes per collection, and the change sequence number."""
+
+
+class DeltasTooLargeError(Exception):
+    """The deltas in one response exceed the decompressed size limit."""
+
+
+def mark_desync(tx: Transaction, stream: StreamId) -> None:
+    """Record that an author's own deltas do not produce the root they signed."""
+    stream_state = tx.catalogs.get_or_create_stream(stream)
+    tx.catalogs.set_desync(stream_state, "the author's operations do not lead to its signed root")
+
+
+def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segments: DeltaSegments) -> DeltaResult:
+    """Advance a full replica from *current* to *head* in the same epoch, and store the deltas for peers.
+
+    Raises ProtocolError (root_mismatch) if the deltas do not produce *head*, and DeltasTooLargeError if trie sync is
+    cheaper.
+    """
+    stream_state = tx.catalogs.get_or_create_stream(head.stream)
+    if stream_state.head != current.signed.to_bytes():
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the state has changed meanwhile")
+    changed: dict[str, CollectionChanges] = {}
+    since_rev = current.version.rev
+    inflated_bytes = 0
+    for rev, compressed in segments:
+        if not since_rev < rev <= head.version.rev:
+            raise ProtocolError(
+                RejectionReason.ROOT_MISMATCH, "the operations do not lead to the head that came with them"
+            )
+        bodies = inflate_segment(compressed)
+        inflated_bytes += sum(map(len, bodies.values()))
+        if inflated_bytes > MAX_INFLATED_DELTA_BYTES:
+            raise DeltasTooLargeError
+        ops = chunks.decode_delta(bodies)
+        if (since_rev, rev) == (head.since_rev, head.version.rev) and chunks.summarize_delta(
+            bodies
+        ) != _get_signed_summary(head):
+            raise ProtocolError(RejectionReason.OPS_MISMATCH, "the operations are not those that the author signed")
+        stream_state, segment_changes = tx.catalogs.apply_deltas(stream_state, ops)
+        for name, change in segment_changes.items():
+            changed.setdefault(name, CollectionChanges()).merge(change)
+        tx.catalogs.save_deltas(
+            stream_state, head.version.epoch, since_rev, rev, encode([list(pair) for pair in compressed])
+        )
+        since_rev = rev
+    if stream_state.root != head.state_root or since_rev != head.version.rev:
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the operations do not lead to the signed root")
+    return changed, tx.catalogs.set_head(stream_state, head.signed.to_bytes())
+
+
+def inflate_segment(compressed: list[list[object]], exclude: Container[str] = ()) -> dict[str, bytes]:
+    """Decompress the bodies of one segment under a shared size limit, skipping collections in *exclude*.
+
+    The shape was validated when the message was decoded.
+    """
+    bodies: dict[str, bytes] = {}
+    remaining_bytes = MAX_DELTA_BYTES
+    for name, body in compressed:
+        assert isinstance(name, str)
+        assert isinstance(body, bytes)
+        if name in exclude:
+            continue
+        bodies[name] = inflate(body, remaining_bytes)
+        remaining_bytes -= len(bodies[name])
+    return bodies
+
+
+def _get_signed_summary(head: SignedHead) -> DeltaSummary:
+    return DeltaSummary(head.ops_root, head.ops_count, head.ops_bytes)
+
+
+def matches_signed_deltas(head: SignedHead, current: SignedHead, segments: DeltaSegments) -> bool:
+    """Return whether *segments* are exactly the deltas that the author signed to follow *current*."""
+    if len(segments) != 1 or head.since_rev != current.version.rev:
+        return False
+    return chunks.summarize_delta(inflate_segment(segments[0][1])) == _get_signed_summary(head)
+
+
+def build_wire_segment(rev: int, bodies: bytes) -> list[object]:
+    """Convert stored deltas to their wire form."""
+    return [rev, decode(bodies, 2 * MAX_DELTA_BYTES)]

@@ -1,0 +1,61 @@
+"""Delta sync for partially replicated catalogs.
+
+Deltas cannot give the new root of a collection that is not stored here. So the signed state body (the list of
+collections) is fetched first, and the result of applying the deltas must match it. Runs in the writer's transaction;
+the sync scheduler does the networking. See protocol/spec/catalog.md and protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from coopnode.common.replica_config import ReplicaScope
+from coopnode.p2p.sync.deltas import DeltaResult, DeltaSegments, inflate_segment
+from coopnode.p2p.sync.retention import get_wanted_collections
+from coopnode.protocol.catalog import chunks
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.trie import EMPTY_SUMMARY
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MIB
+from coopnode.protocol.p2p.messages import TrieRequest
+from coopnode.protocol.p2p.pull import TrieSync
+from coopnode.storage import Transaction
+from coopnode.storage.trie.collections import CollectionChanges
+
+MAX_INFLATED_BYTES = 8 * MIB
+"""Limit on decompressed deltas; beyond it, trie sync is used."""
+
+
+def start_partial_sync(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, TrieRequest]:
+    """Start a trie walk that fetches only the state body; return the walk and its request."""
+    walk = TrieSync(head, {}, lambda _collection, _prefix: EMPTY_SUMMARY, get_wanted_collections(tx, scope, head))
+    (request,) = walk.next_requests()
+    return walk, request
+
+
+def apply_partial_deltas(tx: Transaction, walk: TrieSync, current: SignedHead, segments: DeltaSegments) -> DeltaResult:
+    """Advance a partial replica from *current* to the head of *walk*, within one epoch.
+
+    *walk* must already hold the state body. ProtocolError with root_mismatch is nobody's fault and means that trie sync
+    is needed; any other reason means that the peer sent invalid deltas.
+    """
+    stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
+    if (
+        stream_state.head != current.signed.to_bytes()
+        or walk.skipped_collections.keys() != stream_state.remote_summaries.keys()
+    ):
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the state has changed meanwhile")
+    changed: dict[str, CollectionChanges] = {}
+    inflated_bytes = 0
+    for _, compressed in segments:
+        bodies = inflate_segment(compressed, exclude=walk.skipped_collections)
+        inflated_bytes += sum(map(len, bodies.values()))
+        if inflated_bytes > MAX_INFLATED_BYTES:
+            raise ProtocolError(RejectionReason.ROOT_MISMATCH, "so many operations are slower than a walk")
+        stream_state, segment_changes = tx.catalogs.apply_deltas(stream_state, chunks.decode_delta(bodies))
+        for name, change in segment_changes.items():
+            changed.setdefault(name, CollectionChanges()).merge(change)
+    stream_state, _ = tx.catalogs.mark_remote(stream_state, walk.skipped_collections)
+    if stream_state.root != walk.head.state_root:
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the operations do not lead to the signed root")
+    tx.catalogs.discard_staged(stream_state)
+    tx.catalogs.delete_deltas(stream_state)  # the stored deltas no longer reach the current head
+    return changed, tx.catalogs.set_head(stream_state, walk.head.signed.to_bytes())

@@ -1,0 +1,137 @@
+"""Replica retention: which collections to keep, which streams lag, and what to drop.
+
+Runs in a transaction and does no networking. A stream is in sync when it is at the latest head and holds exactly the
+wanted collections. A newly fetched profile can extend what is wanted, because it gives the member's location.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.common.replica_config import ReplicaScope
+from coopnode.core.ingest.pipeline import get_head_slot
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
+from coopnode.protocol.catalog.scope import CollectionFilter, get_skipped_collections
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage import Transaction
+from coopnode.storage.tables.catalogs import StreamState
+from coopnode.storage.trie.collections import CollectionChanges
+
+MAX_PROFILE_LAG_MS = 3_600_000
+"""How far a profile-only replica may lag.
+
+Otherwise every price change in an unreplicated catalog would cost a request.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class TrimmedStream:
+    """Records dropped from a stream, for updating the read models."""
+
+    stream: StreamId
+    changed: Mapping[str, CollectionChanges]
+    change_seq: int
+
+
+def get_wanted_collections(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> CollectionFilter:
+    """Return which collections to replicate for the state at *head*."""
+    profile = {} if scope.regions is None else _load_profile(tx, head.stream)
+    return scope.get_collection_filter(head.stream.member_id, head.record_count, profile)
+
+
+def is_in_sync(tx: Transaction, scope: ReplicaScope, head: SignedHead) -> bool:
+    """Return whether exactly the wanted collections are stored for *head*."""
+    if not scope.is_replicated(head.stream.member_id):
+        return True
+    stream_state = tx.catalogs.get_stream(head.stream)
+    if stream_state is None or stream_state.head is None:
+        return False
+    if head.stream.member_id == scope.own_id and catalog_head.decode_head(stream_state.head).version > head.version:
+        return True  # recovered from peers and republished since; syncing to the older head would undo that
+    if stream_state.head != head.signed.to_bytes() and not _can_lag(scope, stream_state, head):
+        return False
+    return (
+        get_skipped_collections(stream_state.all_summaries, get_wanted_collections(tx, scope, head)).keys()
+        == stream_state.remote_summaries.keys()
+    )
+
+
+def _can_lag(scope: ReplicaScope, stream_state: StreamState, head: SignedHead) -> bool:
+    """Return whether only a recent enough profile is replicated, and no region filter depends on it."""
+    if (
+        stream_state.head is None
+        or scope.regions is not None
+        or not stream_state.remote_summaries
+        or stream_state.local_summaries.keys() - {PROFILE}
+    ):
+        return False
+    return head.signed_at_ms - catalog_head.decode_head(stream_state.head).signed_at_ms < MAX_PROFILE_LAG_MS
+
+
+def find_lagging_heads(tx: Transaction, scope: ReplicaScope) -> list[SignedHead]:
+    """Return other members' heads whose wanted collections are not in sync."""
+    lagging_heads = []
+    for item in tx.gossip_items.list_by_kind(ItemKind.HEAD):
+        head = catalog_head.decode_head(item.data)
+        if (
+            head.stream.member_id == scope.own_id
+            or tx.gossip_items.get_by_slot(ItemKind.HEAD, get_head_slot(head)) != item.data
+        ):
+            continue  # our own head, or one stored only as evidence of equivocation
+        if not is_in_sync(tx, scope, head):
+            lagging_heads.append(head)
+    return lagging_heads
+
+
+def trim_replicas(tx: Transaction, scope: ReplicaScope) -> list[TrimmedStream]:
+    """Drop records that are out of scope; return the changes for the read models."""
+    trimmed = []
+    for stream_state in tx.catalogs.list_streams(include_incomplete=True):
+        if not scope.is_replicated(stream_state.stream.member_id):
+            if not stream_state.collections:
+                continue
+            changed: Mapping[str, CollectionChanges] = tx.catalogs.delete_stream_data(stream_state)
+        elif stream_state.head is not None:
+            changed = _trim_stream(
+                tx, stream_state, get_wanted_collections(tx, scope, catalog_head.decode_head(stream_state.head))
+            )
+            if not changed:
+                continue
+            tx.catalogs.set_head(stream_state, stream_state.head)
+        else:
+            continue  # a partly fetched stream waits for its sync to finish
+        trimmed.append(TrimmedStream(stream_state.stream, changed, tx.catalogs.get_last_change_seq()))
+    return trimmed
+
+
+def _trim_stream(
+    tx: Transaction, stream_state: StreamState, wants: CollectionFilter
+) -> Mapping[str, CollectionChanges]:
+    unwanted = {
+        name: signed
+        for name, signed in get_skipped_collections(stream_state.all_summaries, wants).items()
+        if name not in stream_state.remote_summaries
+    }
+    if unwanted:
+        # Staged data belongs to a trie sync with the earlier, wider scope.
+        tx.catalogs.discard_staged(stream_state)
+        tx.catalogs.delete_deltas(stream_state)
+    return tx.catalogs.mark_remote(stream_state, unwanted)[1]
+
+
+def _load_profile(tx: Transaction, stream: StreamId) -> Mapping[str, Any]:
+    """Return a member's profile, or an empty mapping if it is missing or invalid."""
+    value = tx.catalogs.get(StreamId(stream.member_id, STREAM_PUBLIC), PROFILE, PROFILE_KEY)
+    if value is None:
+        return {}
+    try:
+        return records.decode_record(PROFILE, PROFILE_KEY, value)
+    except ProtocolError:
+        return {}

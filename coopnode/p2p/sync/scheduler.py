@@ -1,0 +1,454 @@
+"""Schedule catalog sync: one task per stream, a few at a time, from any peers that have the data.
+
+The protocol verifies every chunk against the signed root. Fetched data survives a broken connection, and the sync
+resumes with other peers. A peer that lacks the data, is busy or does not respond is skipped and retried later.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import deque
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
+
+from coopnode.common.replica_config import ReplicaScope
+from coopnode.core.context import NodeContext
+from coopnode.p2p.connection import NoResponseError, PeerConnection
+from coopnode.p2p.sync import deltas, partial_deltas
+from coopnode.p2p.sync import trie_sync as sync_trie_sync
+from coopnode.p2p.sync.deltas import DeltaSegments, DeltasTooLargeError
+from coopnode.p2p.sync.progress import StreamSyncProgress
+from coopnode.p2p.sync.retention import get_wanted_collections, is_in_sync
+from coopnode.p2p.sync.trie_sync import StreamSyncResult, TrieSyncDriver
+from coopnode.protocol.catalog import head
+from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.scope import ReplicaMode, accept_all_collections
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.p2p import pull
+from coopnode.protocol.p2p.messages import DeltaResponse, PeerRequest, PeerResponse, TrieResponse
+from coopnode.protocol.p2p.pull import TrieSync
+from coopnode.storage import Transaction
+from coopnode.storage.tables.catalogs import StreamState
+
+P = ParamSpec("P")
+T = TypeVar("T")
+ResponseT = TypeVar("ResponseT", bound=PeerResponse)
+log = logging.getLogger(__name__)
+MAX_CONCURRENT_STREAMS = 4
+MAX_ROUNDS = 8
+MAX_TRIE_SYNCS_PER_HEAD = 3
+"""More than one is needed because the profile fetched by the first can extend what is wanted."""
+INITIAL_BACKOFF_MS = 250
+MAX_BACKOFF_MS = 60_000
+HEDGE_DELAY_S = 1.0
+"""If a peer has not responded within this time, the request is also sent to the next peer."""
+LOG_THRESHOLD_RECORDS = 1_000
+"""Syncs of catalogs with at least this many records are logged."""
+
+
+class SyncHost(sync_trie_sync.TrieSyncHost, Protocol):
+    """Node services that the sync scheduler needs."""
+
+    @property
+    def context(self) -> NodeContext:
+        """The node context."""
+
+    async def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* on a reader thread."""
+
+    def can_fetch(self, head: SignedHead) -> bool:
+        """Return whether the author's quota allows fetching the records of *head* now."""
+
+    def rank_sync_peers(self, author: bytes, providers: list[PeerConnection]) -> list[PeerConnection]:
+        """Return the open connections in the order in which to try them."""
+
+
+@dataclass(slots=True)
+class StreamSyncJob:
+    """A stream to sync: its target head and the peers that announced it."""
+
+    head: SignedHead
+    connections: list[PeerConnection] = field(default_factory=list)
+    updated: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set when a newer head or another provider appears, to cut the backoff short."""
+
+
+class DeltaSyncOutcome(Enum):
+    """The outcome of a delta request to one peer."""
+
+    SYNCED = auto()
+    NEEDS_TRIE_SYNC = auto()
+    PEER_BEHIND = auto()
+    """The peer does not seem to have this state yet; try others first."""
+    UNAVAILABLE = auto()
+
+
+class SyncScheduler:
+    """Runs all catalog syncs of one node."""
+
+    def __init__(self, host: SyncHost) -> None:
+        self._host = host
+        self._jobs: dict[StreamId, StreamSyncJob] = {}
+        self._tasks: dict[StreamId, asyncio.Task[None]] = {}
+        self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_STREAMS)
+        self._queued = 0
+        self.trie_syncs: dict[StreamId, TrieSyncDriver] = {}
+        """Trie syncs in progress."""
+        self.records_in = 0
+        self.bytes_in = 0
+        """Totals of finished syncs since startup."""
+
+    def schedule(self, head: SignedHead, connection: PeerConnection | None) -> None:
+        """Schedule a sync to *head* if it is in scope and its author's quota allows it."""
+        if not self._host.can_fetch(head) or not self._host.scope.is_replicated(head.stream.member_id):
+            return
+        job = self._jobs.setdefault(head.stream, StreamSyncJob(head))
+        if head.version > job.head.version:
+            job.head = head
+            job.updated.set()
+        if connection is not None and connection not in job.connections:
+            job.connections = [*(existing for existing in job.connections if existing.is_open), connection]
+            job.updated.set()
+        if head.stream not in self._tasks:
+            self._start_task(head.stream)
+
+    @property
+    def pending_count(self) -> int:
+        """Number of streams that are syncing or queued."""
+        return len(self._tasks)
+
+    async def get_progress(self) -> list[StreamSyncProgress]:
+        """Return the progress of each stream: running trie syncs first, then estimates for the rest."""
+        active = {
+            stream: progress
+            for stream, trie_sync in self.trie_syncs.items()
+            if (progress := trie_sync.progress) is not None
+        }
+        queued_heads = [job.head for stream, job in self._jobs.items() if stream not in active]
+        counts = await self._host.read(_count_records, [head.stream for head in queued_heads])
+        queued = []
+        for head, (stored, out_of_scope) in zip(queued_heads, counts, strict=True):
+            records = max(0, head.record_count - out_of_scope)
+            queued.append(
+                StreamSyncProgress(head.stream, records, max(0, records - stored), 0, 0, 0, 0.0, is_active=False)
+            )
+        return [*active.values(), *queued]
+
+    @property
+    def transfer_totals(self) -> tuple[int, int]:
+        """Records and bytes fetched since startup."""
+        trie_syncs = self.trie_syncs.values()
+        return (
+            self.records_in + sum(trie_sync.records_in for trie_sync in trie_syncs),
+            self.bytes_in + sum(trie_sync.bytes_in for trie_sync in trie_syncs),
+        )
+
+    async def stop(self) -> None:
+        """Cancel all tasks. Staged data is kept."""
+        tasks = list(self._tasks.values())
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    # Syncing one stream
+
+    def _start_task(self, stream: StreamId) -> None:
+        task = asyncio.create_task(self._sync_stream(stream), name=f"pull {stream.member_id.hex()[:8]}")
+        self._tasks[stream] = task
+        task.add_done_callback(lambda done: self._on_task_done(stream, done))
+
+    def _on_task_done(self, stream: StreamId, task: asyncio.Task[None]) -> None:
+        self._tasks.pop(stream, None)
+        if task.cancelled():
+            return
+        if task.exception() is not None:
+            log.error("a catalogue could not be fetched: %r", task.exception())
+            self._jobs.pop(stream, None)
+        elif stream in self._jobs:
+            self._start_task(stream)  # scheduled again between the task's end and this callback
+
+    async def _sync_stream(self, stream: StreamId) -> None:
+        """Sync in rounds over all available peers, with exponential backoff between rounds."""
+        job = self._jobs[stream]
+        rounds = 0
+        while rounds < MAX_ROUNDS:
+            job.updated.clear()
+            connections = self._host.rank_sync_peers(
+                stream.member_id, [connection for connection in job.connections if connection.is_open]
+            )
+            if not connections:
+                break
+            target = job.head
+            is_synced, retry_ms, made_progress = await self._run_round(target, connections)
+            if job.head is not target:
+                continue  # a newer head has arrived
+            if is_synced:
+                break
+            rounds = 0 if made_progress else rounds + 1
+            await self._back_off(job, rounds, retry_ms)
+        self._jobs.pop(stream, None)
+
+    async def _run_round(self, target: SignedHead, connections: list[PeerConnection]) -> tuple[bool, int, bool]:
+        """Wait for a slot, then try to sync a stream to *target*.
+
+        Returns whether it is synced, the retry delay that busy peers asked for, and whether any chunk arrived.
+        """
+        self._queued += 1
+        try:
+            await self._semaphore.acquire()
+        finally:
+            self._queued -= 1
+        try:
+            stream_state, up_to_date, is_full_replica = await self._host.write(
+                _load_sync_state, target, self._host.scope
+            )
+            if stream_state.head is not None and stream_state.desync is None:
+                current = head.decode_head(stream_state.head)
+                if current.version > target.version or up_to_date:
+                    return True, 0, False
+                if _can_use_deltas(current, target):
+                    outcome, connections = await (self._sync_by_deltas if is_full_replica else self._sync_partial)(
+                        target, current, connections
+                    )
+                    if outcome is DeltaSyncOutcome.SYNCED and (
+                        is_full_replica or await self._host.write(is_in_sync, self._host.scope, target)
+                    ):
+                        return True, 0, False
+            return await self._sync_by_trie(target, connections)
+        finally:
+            self._semaphore.release()
+
+    async def _back_off(self, job: StreamSyncJob, rounds: int, retry_ms: int) -> None:
+        """Wait before the next round; a peer that relayed the head may still be syncing it, or be busy."""
+        wait_ms = INITIAL_BACKOFF_MS * 2**rounds
+        wait_ms = max(self._host.context.env.random_int(wait_ms // 2, wait_ms), retry_ms)
+        try:
+            async with asyncio.timeout(min(wait_ms, MAX_BACKOFF_MS) / 1000):
+                await job.updated.wait()
+        except TimeoutError:
+            return
+
+    async def _send_hedged_request(
+        self,
+        connections: Sequence[PeerConnection],
+        request: PeerRequest,
+        response_type: type[ResponseT],
+        handle_response: Callable[[PeerConnection, ResponseT], Awaitable[DeltaSyncOutcome]],
+    ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
+        """Send a request to one peer after another, without waiting for slow ones, until a response is usable.
+
+        Returns the outcome and the peers that may still have the state.
+        """
+        now_ms = self._host.context.env.monotonic_ms()
+        untried = deque(
+            candidate for candidate in connections if candidate.is_open and candidate.busy_until_ms <= now_ms
+        )
+        candidates = [candidate for candidate in connections if candidate.is_open]
+        in_flight: dict[asyncio.Task[ResponseT], PeerConnection] = {}
+        try:
+            while untried or in_flight:
+                if untried:
+                    connection = untried.popleft()
+                    in_flight[asyncio.create_task(connection.request(request, response_type))] = connection
+                timeout_s = HEDGE_DELAY_S if untried else None
+                done, _ = await asyncio.wait(in_flight, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+                for task in done:
+                    connection = in_flight.pop(task)
+                    outcome = await _process_response(connection, task, handle_response)
+                    if outcome in (DeltaSyncOutcome.SYNCED, DeltaSyncOutcome.NEEDS_TRIE_SYNC):
+                        return outcome, candidates
+                    candidates.remove(connection)
+                    if (
+                        outcome is DeltaSyncOutcome.PEER_BEHIND
+                        or connection.busy_until_ms > self._host.context.env.monotonic_ms()
+                    ):
+                        candidates.append(connection)
+        finally:
+            for task in in_flight:
+                task.cancel()
+            await asyncio.gather(*in_flight, return_exceptions=True)
+        return DeltaSyncOutcome.NEEDS_TRIE_SYNC, candidates
+
+    async def _sync_by_deltas(
+        self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
+    ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
+        """Advance a full replica from *current* to *head* with deltas."""
+
+        async def handle_deltas(connection: PeerConnection, response: DeltaResponse) -> DeltaSyncOutcome:
+            return await self._apply_delta_response(head, current, connection, response)
+
+        return await self._send_hedged_request(
+            connections, pull.make_delta_request(head, current.version.rev), DeltaResponse, handle_deltas
+        )
+
+    async def _sync_partial(
+        self, head: SignedHead, current: SignedHead, connections: Sequence[PeerConnection]
+    ) -> tuple[DeltaSyncOutcome, list[PeerConnection]]:
+        """Advance a partial replica from *current* to *head* with the state body, then deltas if needed."""
+        walk, request = await self._host.write(partial_deltas.start_partial_sync, head, self._host.scope)
+
+        async def handle_state(connection: PeerConnection, response: TrieResponse) -> DeltaSyncOutcome:
+            if response.state:
+                walk.receive(request, response)
+                return await self._apply_partial_deltas(
+                    walk, current, []
+                )  # often the replicated collections are unchanged
+            if response.head is None:
+                return DeltaSyncOutcome.UNAVAILABLE
+            await self._host.ingest_head(response.head, connection)
+            return DeltaSyncOutcome.PEER_BEHIND
+
+        async def handle_deltas(connection: PeerConnection, response: DeltaResponse) -> DeltaSyncOutcome:
+            peer_head = await self._get_delta_target(head, connection, response)
+            if isinstance(peer_head, DeltaSyncOutcome):
+                return peer_head
+            segments: DeltaSegments = [(rev, bodies) for rev, bodies in response.segments if rev <= head.version.rev]
+            return await self._apply_partial_deltas(walk, current, segments)
+
+        outcome, connections = await self._send_hedged_request(connections, request, TrieResponse, handle_state)
+        if outcome is DeltaSyncOutcome.SYNCED or walk.collections is None:
+            return outcome, connections
+        return await self._send_hedged_request(
+            connections, pull.make_delta_request(head, current.version.rev), DeltaResponse, handle_deltas
+        )
+
+    async def _apply_partial_deltas(
+        self, walk: TrieSync, current: SignedHead, segments: DeltaSegments
+    ) -> DeltaSyncOutcome:
+        """Apply deltas to the replicated collections and store the summaries of the others."""
+        try:
+            changed, change_seq = await self._host.write(partial_deltas.apply_partial_deltas, walk, current, segments)
+        except ProtocolError as rejection:
+            if rejection.reason is not RejectionReason.ROOT_MISMATCH:
+                raise
+            return DeltaSyncOutcome.NEEDS_TRIE_SYNC
+        await self._finish_delta_sync(StreamSyncResult(walk.head.stream, changed, change_seq), segments)
+        return DeltaSyncOutcome.SYNCED
+
+    async def _get_delta_target(
+        self, head: SignedHead, connection: PeerConnection, response: DeltaResponse
+    ) -> SignedHead | DeltaSyncOutcome:
+        """Return the head that a response's deltas lead to, or an outcome if they are unusable."""
+        if response.head is None:
+            # A partial replica serves no deltas but may still have the wanted collections.
+            return (
+                DeltaSyncOutcome.PEER_BEHIND
+                if connection.replica is ReplicaMode.SCOPED
+                else DeltaSyncOutcome.UNAVAILABLE
+            )
+        peer_head = await self._host.ingest_head(response.head, connection)
+        if peer_head is None or peer_head.stream != head.stream or peer_head.version < head.version:
+            return DeltaSyncOutcome.PEER_BEHIND
+        return peer_head if response.segments else DeltaSyncOutcome.NEEDS_TRIE_SYNC
+
+    async def _apply_delta_response(
+        self, head: SignedHead, current: SignedHead, connection: PeerConnection, response: DeltaResponse
+    ) -> DeltaSyncOutcome:
+        peer_head = await self._get_delta_target(head, connection, response)
+        if isinstance(peer_head, DeltaSyncOutcome):
+            return peer_head
+        segments: DeltaSegments = [(rev, bodies) for rev, bodies in response.segments]
+        try:
+            changed, change_seq = await self._host.write(deltas.apply_deltas, peer_head, current, segments)
+        except DeltasTooLargeError:
+            return DeltaSyncOutcome.NEEDS_TRIE_SYNC
+        except ProtocolError as rejection:
+            if rejection.reason is not RejectionReason.ROOT_MISMATCH:
+                raise
+            if deltas.matches_signed_deltas(peer_head, current, segments):
+                # The author's signed deltas do not produce the signed root, so the peer is not at fault.
+                await self._host.write(deltas.mark_desync, peer_head.stream)
+            log.warning("operations did not lead to the signed root: walking the trie")
+            return DeltaSyncOutcome.NEEDS_TRIE_SYNC
+        await self._finish_delta_sync(StreamSyncResult(peer_head.stream, changed, change_seq), segments)
+        return DeltaSyncOutcome.SYNCED
+
+    async def _finish_delta_sync(self, result: StreamSyncResult, segments: DeltaSegments) -> None:
+        await self._host.on_stream_synced(result)
+        self.records_in += sum(len(change.put) + len(change.removed) for change in result.changed.values())
+        self.bytes_in += sum(len(body) for _, bodies in segments for _, body in bodies if isinstance(body, bytes))
+
+    async def _sync_by_trie(self, head: SignedHead, connections: Sequence[PeerConnection]) -> tuple[bool, int, bool]:
+        """Repeat trie sync until all wanted collections are stored. Returns the same as `_run_round`."""
+        made_progress = False
+        for _ in range(MAX_TRIE_SYNCS_PER_HEAD):
+            is_synced, retry_ms, received_data = await self._run_trie_sync(head, connections)
+            made_progress |= received_data
+            if not is_synced:
+                return False, retry_ms, made_progress
+            # A newly fetched profile may bring more collections into scope.
+            if await self._host.write(is_in_sync, self._host.scope, head):
+                return True, 0, made_progress
+        return False, 0, made_progress
+
+    async def _run_trie_sync(self, head: SignedHead, connections: Sequence[PeerConnection]) -> tuple[bool, int, bool]:
+        """Run one trie sync to *head*. Returns the same as `_run_round`."""
+        if not connections:
+            return False, 0, False
+        trie_sync = await sync_trie_sync.start_trie_sync(
+            self._host, self._host.context.env, head, lambda: self._queued > 0
+        )
+        self.trie_syncs[head.stream] = trie_sync
+        try:
+            is_synced = await trie_sync.run(connections) and await sync_trie_sync.commit_trie_sync(
+                self._host, trie_sync
+            )
+        finally:
+            del self.trie_syncs[head.stream]
+            self.records_in += trie_sync.records_in
+            self.bytes_in += trie_sync.bytes_in
+        if is_synced and head.record_count >= LOG_THRESHOLD_RECORDS:
+            log.info(
+                "fetched a catalogue of %d records from %d peers", head.record_count, len(trie_sync.responses_by_peer)
+            )
+        return is_synced, trie_sync.retry_ms, trie_sync.bytes_in > 0
+
+
+async def _process_response(
+    connection: PeerConnection,
+    task: asyncio.Task[ResponseT],
+    handle_response: Callable[[PeerConnection, ResponseT], Awaitable[DeltaSyncOutcome]],
+) -> DeltaSyncOutcome:
+    try:
+        return await handle_response(connection, task.result())
+    except NoResponseError as error:
+        log.debug("%r could not help to bring a catalogue forward: %s", connection, error)
+    except ProtocolError as rejection:
+        log.warning("%r gave an answer that was refused: %s", connection, rejection)
+        connection.close(rejection.reason, rejection.detail)
+    return DeltaSyncOutcome.UNAVAILABLE
+
+
+# Runs in a read snapshot
+
+
+def _count_records(tx: Transaction, streams: Sequence[StreamId]) -> list[tuple[int, int]]:
+    """Return, per stream, the number of stored records and the number that are out of scope."""
+    counts = []
+    for stream_state in map(tx.catalogs.get_stream, streams):
+        summary_maps = (
+            ({}, {}) if stream_state is None else (stream_state.local_summaries, stream_state.remote_summaries)
+        )
+        stored, out_of_scope = (sum(summary.count for summary in summaries.values()) for summaries in summary_maps)
+        counts.append((stored, out_of_scope))
+    return counts
+
+
+# Runs in the writer's transaction
+
+
+def _load_sync_state(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[StreamState, bool, bool]:
+    """Return the stream's state, whether it is in sync with *head*, and whether it is a full replica."""
+    stream_state = tx.catalogs.get_or_create_stream(head.stream)
+    is_full_replica = (
+        not stream_state.remote_summaries and get_wanted_collections(tx, scope, head) is accept_all_collections
+    )
+    return stream_state, is_in_sync(tx, scope, head), is_full_replica
+
+
+def _can_use_deltas(current: SignedHead, head: SignedHead) -> bool:
+    """Return whether deltas can lead from *current* to *head*."""
+    return current.version < head.version and current.version.epoch == head.version.epoch

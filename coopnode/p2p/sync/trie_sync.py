@@ -1,0 +1,335 @@
+"""Trie sync: download one catalog state from several peers in parallel.
+
+The protocol package verifies each chunk against the signed root and assigns requests to peers. Staged chunks are kept
+when peers disconnect, so the next sync resumes from there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections import Counter, deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
+
+from coopnode.common.environment import Environment
+from coopnode.common.replica_config import ReplicaScope
+from coopnode.p2p.connection import NoResponseError, PeerBusyError, PeerConnection
+from coopnode.p2p.sync.progress import StreamSyncProgress, TransferRate
+from coopnode.p2p.sync.retention import get_wanted_collections
+from coopnode.protocol.catalog.chunks import RecordChunk
+from coopnode.protocol.catalog.head import SignedHead, StreamId
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.catalog.trie import SubtreeSummary
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.p2p.messages import TrieRequest, TrieResponse
+from coopnode.protocol.p2p.pull import TrieSync
+from coopnode.protocol.p2p.request_scheduler import RequestAssignment, RequestScheduler
+from coopnode.storage import Transaction
+from coopnode.storage.trie.collections import CollectionChanges
+
+P = ParamSpec("P")
+T = TypeVar("T")
+log = logging.getLogger(__name__)
+MAX_PARALLEL_PEERS = 4
+MAX_BUSY_RESPONSES = 4
+"""Consecutive busy responses after which a peer is dropped from this sync."""
+MAX_BUSY_WAIT_MS = 1_000
+"""How long a sync keeps its slot while all remaining peers are busy."""
+TIME_SLICE_MS = 30_000
+"""A slow sync yields its slot after this long, so that a trickling peer cannot block other streams."""
+POLL_INTERVAL_S = 5.0
+
+
+class TrieSyncHost(Protocol):
+    """Node services that trie sync needs."""
+
+    @property
+    def scope(self) -> ReplicaScope:
+        """The replica scope."""
+
+    async def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* in the writer's transaction."""
+
+    async def on_stream_synced(self, result: StreamSyncResult) -> None:
+        """Update the read models after a synced state was committed."""
+
+    def start_preindexing(self, stream: StreamId) -> None:
+        """Prepare early indexing for a stream that has no stored listings yet."""
+
+    async def stage_chunks(self, stream: StreamId, function: Callable[[Transaction], list[StagedListingChunk]]) -> None:
+        """Run *function* in the writer's transaction; the listing chunks it returns may be indexed early."""
+
+    async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
+        """Ingest a head received in a response; return it if it is valid."""
+
+
+@dataclass(frozen=True, slots=True)
+class StreamSyncResult:
+    """The changes committed by a finished sync."""
+
+    stream: StreamId
+    changed: dict[str, CollectionChanges]
+    change_seq: int
+
+
+@dataclass(frozen=True, slots=True)
+class StagedListingChunk:
+    """A verified chunk of listings, staged until the rest of its state arrives."""
+
+    chunk_id: int
+    chunk: RecordChunk
+
+
+@dataclass(slots=True)
+class TrieSyncDriver:
+    """One trie sync in progress and its statistics."""
+
+    host: TrieSyncHost
+    env: Environment
+    walk: TrieSync
+    has_waiters: Callable[[], bool]
+    """Returns whether other streams are waiting for a slot."""
+    started_ms: int = 0
+    records_in: int = 0
+    bytes_in: int = 0
+    responses: int = 0
+    responses_by_peer: Counter[bytes] = field(default_factory=Counter)
+    """Number of responses per member ID."""
+    retry_ms: int = 0
+    """After a failed run, the time until the first busy peer can be retried."""
+    _rate: TransferRate = field(default_factory=TransferRate)
+    _assigner: RequestScheduler[PeerConnection] = field(init=False)
+    _in_flight: dict[asyncio.Task[TrieResponse], RequestAssignment[PeerConnection]] = field(default_factory=dict)
+    _unstaged: deque[tuple[RequestAssignment[PeerConnection], TrieResponse]] = field(default_factory=deque)
+    _staging: asyncio.Task[None] | None = None
+    _standby: list[PeerConnection] = field(default_factory=list)
+    _busy_counts: Counter[PeerConnection] = field(default_factory=Counter)
+
+    def __post_init__(self) -> None:
+        self._assigner = RequestScheduler(self.walk)
+        self.started_ms = self.env.monotonic_ms()
+        self._rate.record(0, self.started_ms)
+
+    @property
+    def progress(self) -> StreamSyncProgress | None:
+        """The current progress, or None until the state body has arrived."""
+        if self.walk.collections is None:
+            return None
+        return StreamSyncProgress(
+            self.walk.head.stream,
+            records=sum(
+                summary.count
+                for name, summary in self.walk.collections.items()
+                if name not in self.walk.skipped_collections
+            ),
+            missing=self.walk.missing_count,
+            records_in=self.records_in,
+            bytes_in=self.bytes_in,
+            peers=len(self._assigner.connections),
+            rate=self._rate.get_rate(self.env.monotonic_ms()),
+            is_active=True,
+        )
+
+    async def run(self, connections: Sequence[PeerConnection]) -> bool:
+        """Sync until all chunks are staged or no peer is left; return whether the sync is complete."""
+        self._standby = list(connections)
+        try:
+            while not self.walk.is_done:
+                self._activate_peers()
+                if self._staging is None:
+                    self._assigner.refill()
+                self._send_requests()
+                if not self._in_flight and not self._unstaged and self._staging is None:
+                    self.retry_ms = self._get_busy_wait_ms()
+                    if not 0 < self.retry_ms <= MAX_BUSY_WAIT_MS:
+                        return False
+                    await asyncio.sleep(self.retry_ms / 1000)
+                    continue
+                await self._wait_for_progress()
+                if self._is_slow() and self.has_waiters():
+                    return False
+            return True
+        finally:
+            tasks = [*self._in_flight, *([self._staging] if self._staging is not None else [])]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    # Internals
+
+    def _activate_peers(self) -> None:
+        """Fill free peer slots from the standby list, in order."""
+        now_ms = self.env.monotonic_ms()
+        for connection in list(self._standby):
+            # Stalled peers do not count, so that they cannot crowd out the others.
+            if len(self._assigner.connections) - self._assigner.count_stalled_peers(now_ms) >= MAX_PARALLEL_PEERS:
+                return
+            if not connection.is_open or self._busy_counts[connection] >= MAX_BUSY_RESPONSES:
+                self._standby.remove(connection)
+            elif connection.busy_until_ms <= now_ms:
+                self._standby.remove(connection)
+                self._assigner.add_peer(connection)
+
+    def _send_requests(self) -> None:
+        for assignment in self._assigner.assign_requests(self.env.monotonic_ms()):
+            self._in_flight[asyncio.create_task(assignment.connection.request(assignment.request, TrieResponse))] = (
+                assignment
+            )
+
+    async def _wait_for_progress(self) -> None:
+        """Wait for a response, a finished staging task or a deadline, and process the result."""
+        if self._staging is None and self._unstaged:
+            self._staging = asyncio.create_task(self._stage_response(*self._unstaged.popleft()))
+        tasks = {*self._in_flight, *([self._staging] if self._staging is not None else [])}
+        now_ms = self.env.monotonic_ms()
+        deadlines = [connection.busy_until_ms for connection in self._standby if connection.busy_until_ms > now_ms]
+        stall_ms = self._assigner.next_stall_ms(now_ms) if self._standby else None
+        deadlines += [
+            deadline_ms for deadline_ms in (self._assigner.next_deadline(), stall_ms) if deadline_ms is not None
+        ]
+        timeout_s = min([POLL_INTERVAL_S, *(max(1, deadline_ms - now_ms) / 1000 for deadline_ms in deadlines)])
+        done, _ = await asyncio.wait(tasks, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+        if self._staging is not None and self._staging in done:
+            staging, self._staging = self._staging, None
+            staging.result()
+        for task in done & self._in_flight.keys():
+            await self._handle_response(task, self._in_flight.pop(task))  # type: ignore[arg-type]
+
+    async def _handle_response(
+        self, task: asyncio.Task[TrieResponse], assignment: RequestAssignment[PeerConnection]
+    ) -> None:
+        """Process one response or failed request."""
+        connection = assignment.connection
+        try:
+            response = task.result()
+        except PeerBusyError as busy_error:
+            log.debug("%r: %s", connection, busy_error)
+            if connection in self._assigner.connections:  # several requests may fail together; count them once
+                self._busy_counts[connection] += 1
+                self._assigner.remove_peer(connection)
+                self._standby.append(connection)
+            return
+        except NoResponseError as error:
+            log.debug("%r could not give a catalogue: %s", connection, error)
+            self._assigner.remove_peer(connection)
+            return
+        if response.items or response.state:
+            if self._assigner.on_response(assignment, self.env.monotonic_ms()):
+                self._unstaged.append((assignment, response))
+            return
+        # The peer does not have this state, which is not a fault.
+        self._assigner.remove_peer(connection)
+        if response.head is not None:
+            try:
+                await self.host.ingest_head(response.head, connection)
+            except ProtocolError as rejection:
+                connection.close(rejection.reason, rejection.detail)
+
+    async def _stage_response(self, assignment: RequestAssignment[PeerConnection], response: TrieResponse) -> None:
+        """Verify and stage a response; disconnect the peer if it is invalid."""
+        count = 0
+
+        def stage_in_transaction(tx: Transaction) -> list[StagedListingChunk]:
+            nonlocal count
+            staged, count = _verify_and_stage(tx, self.walk, assignment.request, response)
+            return staged
+
+        try:
+            await self.host.stage_chunks(self.walk.head.stream, stage_in_transaction)
+        except ProtocolError as rejection:
+            log.warning("%r gave an answer that was refused: %s", assignment.connection, rejection)
+            assignment.connection.close(rejection.reason, rejection.detail)
+            self._assigner.remove_peer(assignment.connection)
+            self._assigner.requeue(assignment.request)
+        else:
+            self.responses += 1
+            self.records_in += count
+            self._rate.record(count, self.env.monotonic_ms())
+            self._busy_counts.pop(assignment.connection, None)
+            self.bytes_in += sum(len(body) for _, form, body in response.items if form == 1)
+            if assignment.connection.peer is not None:
+                self.responses_by_peer[assignment.connection.peer] += 1
+        finally:
+            self._assigner.mark_processed()
+
+    def _get_busy_wait_ms(self) -> int:
+        """Return the time until the first busy peer can be retried, or 0 if there is none."""
+        now_ms = self.env.monotonic_ms()
+        waits = [
+            connection.busy_until_ms - now_ms
+            for connection in self._standby
+            if connection.is_open and self._busy_counts[connection] < MAX_BUSY_RESPONSES
+        ]
+        return max(1, min(waits)) if waits else 0
+
+    def _is_slow(self) -> bool:
+        """Return whether the time slice is used up at less than one response per second."""
+        elapsed_ms = self.env.monotonic_ms() - self.started_ms
+        return elapsed_ms > TIME_SLICE_MS and self.responses * 1000 < elapsed_ms
+
+
+async def start_trie_sync(
+    host: TrieSyncHost, env: Environment, head: SignedHead, has_waiters: Callable[[], bool]
+) -> TrieSyncDriver:
+    """Prepare a trie sync from the stored state to the wanted collections of *head*."""
+    walk, is_initial = await host.write(_create_walk, head, host.scope)
+    if is_initial:
+        host.start_preindexing(head.stream)
+    return TrieSyncDriver(host, env, walk, has_waiters)
+
+
+async def commit_trie_sync(host: TrieSyncHost, trie_sync: TrieSyncDriver) -> bool:
+    """Commit the staged state; return whether it matched the signed root."""
+    try:
+        await host.on_stream_synced(await host.write(_commit_walk, trie_sync.walk))
+    except ProtocolError:
+        # Chunks staged by an earlier sync caused a mismatch; start clean next time.
+        await host.write(_discard_staged, trie_sync.walk.head.stream)
+        return False
+    return True
+
+
+# Runs in the writer's transaction
+
+
+def _discard_staged(tx: Transaction, stream: StreamId) -> None:
+    tx.catalogs.discard_staged(tx.catalogs.get_or_create_stream(stream))
+
+
+def _create_walk(tx: Transaction, head: SignedHead, scope: ReplicaScope) -> tuple[TrieSync, bool]:
+    """Create a walk from the stored state; also return whether no listings are stored yet."""
+    stream_state = tx.catalogs.get_or_create_stream(head.stream)
+
+    def get_summary(collection: str, prefix: str) -> SubtreeSummary:
+        return tx.catalogs.get_staged_summary(stream_state, collection, prefix)
+
+    walk = TrieSync(head, stream_state.local_summaries, get_summary, get_wanted_collections(tx, scope, head))
+    return walk, LISTING not in stream_state.local_summaries
+
+
+def _verify_and_stage(
+    tx: Transaction, walk: TrieSync, request: TrieRequest, response: TrieResponse
+) -> tuple[list[StagedListingChunk], int]:
+    """Verify and stage one response; return its listing chunks and the number of records."""
+    changes = walk.receive(request, response)
+    stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
+    staged = []
+    for change in changes:
+        chunk_id = tx.catalogs.stage_subtree(stream_state, change)
+        if change.collection == LISTING and change.chunk is not None:
+            staged.append(StagedListingChunk(chunk_id, change.chunk))
+    return staged, sum(change.summary.count for change in changes)
+
+
+def _commit_walk(tx: Transaction, walk: TrieSync) -> StreamSyncResult:
+    stream_state = tx.catalogs.get_or_create_stream(walk.head.stream)
+    stream_state, changed = tx.catalogs.commit_staged(stream_state, walk.skipped_collections)
+    if walk.skipped_collections:
+        tx.catalogs.delete_deltas(stream_state)
+    if stream_state.root != walk.head.state_root:
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "what was fetched does not add up to the signed root")
+    return StreamSyncResult(
+        stream_state.stream, changed, tx.catalogs.set_head(stream_state, walk.head.signed.to_bytes())
+    )

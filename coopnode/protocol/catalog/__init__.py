@@ -1,0 +1,1 @@
+"""Catalog records, Merkle tries, signed heads and proofs. See protocol/spec/catalog.md."""

@@ -1,0 +1,217 @@
+"""Wire and storage format of record chunks and deltas.
+
+A chunk holds all records under one trie prefix as a deflated `[key, value, key, value, ...]` list ordered by
+SHA-256(key). A delta has the same layout, ordered by key, with nil for deletions. Chunks are untrusted: the caller must
+check the decoded entries against the signed root. See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import zlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+import msgpack
+
+from coopnode.protocol.catalog.records import check_collection
+from coopnode.protocol.encoding import deflate, encode, inflate, unpack
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    CHUNK_ENTRIES,
+    MAX_CHUNK_BYTES,
+    MAX_DELTA_BYTES,
+    MAX_DELTA_OPS,
+    MAX_KEY_BYTES,
+    MAX_VALUE_BYTES,
+)
+
+_sha256 = hashlib.sha256
+PART_BYTES = 32 * 1024
+_FLUSH_MARKER = b"\0\0\xff\xff"  # Written by zlib at the end of each flush.
+_OVERHEAD_BYTES = 8  # Maximum MessagePack overhead per key-value pair.
+
+
+@dataclass(frozen=True, slots=True)
+class RecordChunk:
+    """The records of one subtree in trie order, with their trie entries."""
+
+    keys: list[bytes]
+    values: list[bytes]
+    entries: bytes
+
+
+def encode_chunk(records: Sequence[tuple[bytes, bytes]]) -> bytes:
+    """Encode (key, value) pairs that are already ordered by SHA-256(key).
+
+    A large chunk is one zlib stream with a full flush about every `PART_BYTES`, so that `read_chunk_value` can inflate
+    a single part.
+    """
+    flat: list[bytes] = []
+    for pair in records:
+        flat.extend(pair)
+    part_count = sum(map(len, flat)) // PART_BYTES + 1
+    if part_count == 1:
+        return deflate(msgpack.packb(flat, use_bin_type=True))
+    compressor, part_length = zlib.compressobj(1), -(-len(records) // part_count) * 2
+    output = [compressor.compress(_array_header(len(flat)))]
+    for start in range(0, len(flat), part_length):
+        part = flat[start : start + part_length]
+        output.append(compressor.flush(zlib.Z_FULL_FLUSH))
+        output.append(compressor.compress(msgpack.packb(part, use_bin_type=True)[len(_array_header(len(part))) :]))
+    return b"".join((*output, compressor.flush()))
+
+
+def read_chunk_value(packed: bytes, key: bytes, value_hash: bytes, position: float) -> bytes | None:
+    """Return one value without inflating the whole chunk, or None if the caller must decode all of it.
+
+    `position` is the record's relative position, from 0 to 1. The value is checked against `value_hash` because a
+    malicious chunk's parts may decode differently from the whole.
+    """
+    offsets, end = list[int](), packed.find(_FLUSH_MARKER)
+    while end >= 0:
+        offsets.append(end + len(_FLUSH_MARKER))
+        end = packed.find(_FLUSH_MARKER, offsets[-1])
+    estimate = int(position * len(offsets))
+    for index in (estimate, estimate - 1, estimate + 1):
+        if 0 <= index < len(offsets):
+            value = _find_in_part(packed[offsets[index] : (*offsets, None)[index + 1]], key)
+            if value is not None and _sha256(value).digest() == value_hash:
+                return value
+    return None
+
+
+def _find_in_part(part: bytes, key: bytes) -> bytes | None:
+    try:
+        raw = zlib.decompressobj(-zlib.MAX_WBITS).decompress(part, MAX_CHUNK_BYTES)
+        unpacker = msgpack.Unpacker(max_buffer_size=MAX_CHUNK_BYTES)
+        unpacker.feed(raw)
+        flat = list(unpacker)
+    except (zlib.error, ValueError, msgpack.UnpackException):
+        return None  # The flush marker can also occur by chance inside the data.
+    value = next((value for candidate, value in zip(flat[::2], flat[1::2], strict=False) if candidate == key), None)
+    return value if isinstance(value, bytes) else None
+
+
+def _array_header(count: int) -> bytes:
+    """Return the MessagePack header of an array with `count` elements."""
+    header = msgpack.Packer().pack_array_header(count)
+    assert isinstance(header, bytes)
+    return header
+
+
+def decode_chunk(packed: bytes, prefix: str) -> RecordChunk:
+    """Decode a chunk for the subtree at `prefix` (hex nibbles) and compute its trie entries.
+
+    Raises ProtocolError for invalid encoding, record_key, or chunk_mismatch if a record is out of order or outside the
+    prefix.
+    """
+    raw = inflate(packed, MAX_CHUNK_BYTES + CHUNK_ENTRIES * _OVERHEAD_BYTES)
+    flat = unpack(raw)
+    if type(flat) is not list or len(flat) % 2 or len(flat) > 2 * CHUNK_ENTRIES:
+        raise ProtocolError(
+            RejectionReason.WRONG_SHAPE, f"a chunk is a list of at most {CHUNK_ENTRIES} keys and values"
+        )
+    if not set(map(type, flat)) <= {bytes}:
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "a chunk holds bytes and nothing else")
+    keys, values = flat[::2], flat[1::2]
+    if keys and (max(map(len, keys)) > MAX_KEY_BYTES or min(map(len, keys)) == 0):
+        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key has 1 to {MAX_KEY_BYTES} bytes")
+    if values and max(map(len, values)) > MAX_VALUE_BYTES:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"a record has at most {MAX_VALUE_BYTES} bytes")
+    key_hashes = [_sha256(key).digest() for key in keys]
+    # The hashes are strictly ascending, so only the first and last need a prefix check.
+    if any(map(bytes.__ge__, key_hashes, key_hashes[1:])):
+        raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the records of a chunk are not in trie order")
+    if key_hashes and not (key_hashes[0].hex().startswith(prefix) and key_hashes[-1].hex().startswith(prefix)):
+        raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a record does not belong under the chunk's prefix")
+    entries = b"".join(
+        [
+            key_hash + _sha256(value).digest() + (len(key) + len(value)).to_bytes(4, "big")
+            for key_hash, key, value in zip(key_hashes, keys, values, strict=True)
+        ]
+    )
+    return RecordChunk(keys, values, entries)
+
+
+CatalogDelta = Mapping[str, Mapping[bytes, bytes | None]]
+"""Changes to a catalog: collection -> key -> new value, or None for a deletion."""
+
+
+@dataclass(frozen=True, slots=True)
+class DeltaSummary:
+    """Hash, operation count and size of a delta, as committed to by a head."""
+
+    root: bytes
+    count: int
+    size: int
+
+
+def encode_delta(delta: CatalogDelta) -> dict[str, bytes]:
+    """Return the uncompressed delta body of each collection."""
+    return {
+        name: encode([item for key in sorted(changes) for item in (key, changes[key])])
+        for name, changes in sorted(delta.items())
+        if changes
+    }
+
+
+def summarize_delta(bodies: Mapping[str, bytes]) -> DeltaSummary:
+    """Hash a delta as SHA-256(0x05 || [[collection, n, SHA-256(body)], ...]).
+
+    Safe to call on received bodies before `decode_delta`. Raises ProtocolError if they are malformed.
+    """
+    rows: list[list[object]] = []
+    total = 0
+    for name, body in sorted(bodies.items()):
+        flat = unpack(body)
+        if type(flat) is not list or len(flat) % 2:
+            raise ProtocolError(RejectionReason.WRONG_SHAPE, "operations are a list of keys and values")
+        count = len(flat) // 2
+        total += count
+        rows.append([name, count, _sha256(body).digest()])
+    return DeltaSummary(_sha256(b"\x05" + encode(rows)).digest(), total, sum(len(body) for body in bodies.values()))
+
+
+def decode_delta(bodies: Mapping[str, bytes]) -> dict[str, dict[bytes, bytes | None]]:
+    """Decode a delta. Raises ProtocolError (wrong_shape, record_key, too_large, not_canonical, malformed)."""
+    total = 0
+    size = 0
+    delta: dict[str, dict[bytes, bytes | None]] = {}
+    for name, body in bodies.items():
+        check_collection(name)
+        size += len(body)
+        if size > MAX_DELTA_BYTES:
+            raise ProtocolError(
+                RejectionReason.TOO_LARGE, f"the operations of a head have at most {MAX_DELTA_BYTES} bytes"
+            )
+        flat = unpack(body)
+        if type(flat) is not list or len(flat) % 2 or not flat:
+            raise ProtocolError(RejectionReason.WRONG_SHAPE, "operations are a list of keys and values")
+        keys, values = flat[::2], flat[1::2]
+        _check_operations(keys, values)
+        if encode(flat) != body:
+            raise ProtocolError(RejectionReason.NOT_CANONICAL, "the operations are not in their one encoding")
+        total += len(keys)
+        delta[name] = dict(zip(keys, values, strict=True))
+    if total > MAX_DELTA_OPS:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"a head has at most {MAX_DELTA_OPS} operations, not {total}")
+    return delta
+
+
+def _check_operations(keys: list[object], values: list[object]) -> None:
+    previous = b""
+    for key, value in zip(keys, values, strict=True):
+        if type(key) is not bytes or not (value is None or type(value) is bytes):
+            raise ProtocolError(
+                RejectionReason.WRONG_SHAPE, "an operation is a key in bytes and a value in bytes or nil"
+            )
+        if not 1 <= len(key) <= MAX_KEY_BYTES:
+            raise ProtocolError(RejectionReason.RECORD_KEY, f"a key has 1 to {MAX_KEY_BYTES} bytes")
+        if key <= previous:
+            raise ProtocolError(
+                RejectionReason.NOT_CANONICAL, "operations must be in the order of their keys, each key once"
+            )
+        if value is not None and len(value) > MAX_VALUE_BYTES:
+            raise ProtocolError(RejectionReason.TOO_LARGE, f"a record has at most {MAX_VALUE_BYTES} bytes")
+        previous = key

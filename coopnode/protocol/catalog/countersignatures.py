@@ -1,0 +1,169 @@
+"""Countersignatures that fix which office records existed when a term of office ended.
+
+Records state their own time, so a former office holder could backdate or delete one. Other members therefore list the
+records that existed at the end of the term, and some keep copies. Witnesses are chosen by a verifiable pseudorandom
+order, and no single witness can add or remove a record. See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import records
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_COLLECTION_BYTES, MAX_KEY_BYTES, MAX_VALUE_BYTES
+
+COUNTERSIGNED = "countersigned"
+"""Collection of witnesses' lists of the records that an office holder had at the end of their term."""
+RECORD_COPIES = "kept"
+"""Collection of witnesses' copies of those records, which the author cannot delete."""
+MAX_WITNESSES = 7
+"""Only this many lists count, taken in witness order."""
+MIN_WITNESSES = 2
+"""Fewer lists are ignored, so that no single member decides what another has written."""
+COPY_HOLDERS = 3
+"""Number of witnesses that also keep copies."""
+DIGEST_BYTES = 16
+_MAX_DIGESTS = 500
+"""Per record."""
+MAX_LIST_PARTS = 200
+"""Per list, to bound the work of reading it."""
+_HEX = frozenset("0123456789abcdef")
+_LIST_FIELDS: dict[str, validation.FieldValidator] = {
+    "at_ms": validation.integer(0, 2**53),
+    "marks": validation.blob(0, DIGEST_BYTES * _MAX_DIGESTS),
+}
+_COPY_FIELDS: dict[str, validation.FieldValidator] = {
+    "collection": validation.text(1, MAX_COLLECTION_BYTES),
+    "key": validation.blob(1, MAX_KEY_BYTES),
+    "value": validation.blob(1, MAX_VALUE_BYTES),
+}
+RawRecord = tuple[str, bytes, bytes]
+"""(collection, key, value)."""
+
+
+@dataclass(frozen=True, slots=True)
+class WitnessList:
+    """One part of a witness's list of another member's office records."""
+
+    office: str
+    author_id: bytes
+    at_ms: int
+    digests: frozenset[bytes]
+
+
+def compute_record_digest(collection: str, key: bytes, value: bytes) -> bytes:
+    """Return the digest that identifies a record in a witness list."""
+    encoded = encode([collection, key, value])
+    return hashlib.sha256(b"coopnode/countersigned/v1\0" + encoded).digest()[:DIGEST_BYTES]
+
+
+# Records
+
+
+def build_witness_list(
+    office: str, author_id: bytes, digests: Sequence[bytes], at_ms: int
+) -> list[tuple[bytes, dict[str, Any]]]:
+    """Return the (key, value) records that list the digests. An empty list still yields one record."""
+    parts = [digests[offset : offset + _MAX_DIGESTS] for offset in range(0, max(1, len(digests)), _MAX_DIGESTS)]
+    return [
+        (make_witness_list_key(office, author_id, number), {"at_ms": at_ms, "marks": b"".join(part)})
+        for number, part in enumerate(parts[:MAX_LIST_PARTS])
+    ]
+
+
+def make_witness_list_key(office: str, author_id: bytes, number: int) -> bytes:
+    """Return the key of one part of a list. Parts are numbered from 0."""
+    return f"{office}/{author_id.hex()}/{number}".encode()
+
+
+def decode_witness_list(key: bytes, value: bytes) -> WitnessList:
+    """Decode one part of a list. Raises ProtocolError (record_key, record_value) or for invalid encoding."""
+    office, _, rest = key.decode(errors="replace").partition("/")
+    member, _, number = rest.partition("/")
+    if not office or len(member) != 2 * MEMBER_ID_BYTES or not _HEX.issuperset(member) or not number:
+        raise ProtocolError(RejectionReason.RECORD_KEY, "the key names an office, a member and a part")
+    fields = _decode_fields(COUNTERSIGNED, key, value, _LIST_FIELDS)
+    joined = fields["marks"]
+    digests = frozenset(joined[offset : offset + DIGEST_BYTES] for offset in range(0, len(joined), DIGEST_BYTES))
+    return WitnessList(office, bytes.fromhex(member), fields["at_ms"], digests)
+
+
+def make_copy_key(author_id: bytes, digest: bytes) -> bytes:
+    """Return the key for a copy of a member's record."""
+    return f"{author_id.hex()}/{digest.hex()}".encode()
+
+
+def make_record_copy(row: RawRecord) -> dict[str, Any]:
+    """Return the record value that holds a copy of `row`."""
+    return dict(zip(("collection", "key", "value"), row, strict=True))
+
+
+def decode_record_copy(author_id: bytes, key: bytes, value: bytes) -> RawRecord:
+    """Decode a copy of a member's record. Raises ProtocolError (record_key, record_value) or for invalid encoding."""
+    fields = _decode_fields(RECORD_COPIES, key, value, _COPY_FIELDS)
+    row = fields["collection"], fields["key"], fields["value"]
+    if key != make_copy_key(author_id, compute_record_digest(*row)):
+        raise ProtocolError(RejectionReason.RECORD_KEY, "the key names the member and the mark of what is kept")
+    return row
+
+
+def _decode_fields(
+    collection: str, key: bytes, value: bytes, rules: dict[str, validation.FieldValidator]
+) -> dict[str, Any]:
+    fields = records.decode_record(collection, key, value)
+    try:
+        validation.check_fields(dict(fields), rules, allow_extra=True)
+    except ProtocolError as error:
+        raise ProtocolError(RejectionReason.RECORD_VALUE, error.detail) from error
+    return fields
+
+
+# Evaluation
+
+
+def order_witnesses(author_id: bytes, members: Iterable[bytes]) -> list[bytes]:
+    """Return all members except the author, in witness order."""
+    by_hash = {
+        hashlib.sha256(b"coopnode/witness/v1\0" + author_id + member_id).digest(): member_id
+        for member_id in members
+        if member_id != author_id
+    }
+    return [member_id for _, member_id in sorted(by_hash.items())]
+
+
+def merge_witness_lists(
+    parts_by_witness: Mapping[bytes, Iterable[WitnessList]], office: str, author_id: bytes, since_ms: int
+) -> dict[bytes, frozenset[bytes]]:
+    """Return each witness's digests for an author and office, from lists made since the last term began."""
+    by_witness: defaultdict[bytes, set[bytes]] = defaultdict(set)
+    for member_id, parts in parts_by_witness.items():
+        for part in parts:
+            if (
+                (part.office, part.author_id) == (office, author_id)
+                and part.at_ms >= since_ms
+                and member_id != author_id
+            ):
+                by_witness[member_id] |= part.digests
+    return {member_id: frozenset(digests) for member_id, digests in by_witness.items()}
+
+
+def get_confirmed_digests(
+    lists: Mapping[bytes, frozenset[bytes]], author_id: bytes, *, is_deleted: bool = False
+) -> frozenset[bytes] | None:
+    """Return the digests listed by at least half of the witnesses, or None if there are too few witnesses.
+
+    A deleted record no longer has its author's signature, so `is_deleted` requires a strict majority.
+    """
+    witnesses = order_witnesses(author_id, lists)[:MAX_WITNESSES]
+    if len(witnesses) < MIN_WITNESSES:
+        return None
+    counts = Counter(digest for member_id in witnesses for digest in lists[member_id])
+    return frozenset(digest for digest, count in counts.items() if 2 * count >= len(witnesses) + is_deleted)

@@ -1,0 +1,135 @@
+"""Discounts between members.
+
+Discounts do not stack: only the matching rule with the lowest price applies. Rule order therefore never matters and
+prices cannot become negative. See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+DISCOUNT = "discount"
+"""Collection of discount rules, visible to members only."""
+MEMBERS, CRITERION, NAMED, MUTUAL = "members", "criterion", "named", "mutual"
+"""Audiences: all members, members attested for a criterion, named members, members who reciprocate."""
+BASIS_POINTS = 10_000
+MAX_DISCOUNT_RULES = 100
+"""Per seller, in key order. Buyers' nodes evaluate all of them for every displayed price."""
+_LISTING_FILTERS = ("category", "skus", "tag")
+DiscountRule = Mapping[str, Any]
+"""A decoded discount record."""
+
+
+@dataclass(frozen=True, slots=True)
+class DiscountBuyer:
+    """The attributes of a buyer that discount rules depend on."""
+
+    member_id: bytes
+    meets_criterion: Callable[[str], bool]
+    """Returns whether the buyer is attested for a criterion."""
+    reciprocal_bp: int
+    """Store-wide discount that the buyer grants the seller."""
+
+
+@dataclass(frozen=True, slots=True)
+class DiscountedPrice:
+    """Unit price for a specific buyer."""
+
+    unit_price_minor: int
+    rule_name: str = ""
+    """Name of the applied rule, or "" if none applies."""
+
+
+def get_storewide_discount_bp(
+    rules: Iterable[DiscountRule], member_id: bytes, meets_criterion: Callable[[str], bool], now_ms: int
+) -> int:
+    """Return the store-wide discount that a seller's rules grant a member, in basis points.
+
+    Mutual rules count at face value. Rules limited to some listings or to a minimum quantity are ignored; otherwise
+    discounting one unsold item would earn a reciprocal discount on everything.
+    """
+    buyer = DiscountBuyer(member_id, meets_criterion, BASIS_POINTS)
+    return max(
+        (get_discount_bp(rule, buyer) for rule in rules if _is_storewide(rule, now_ms) and matches_buyer(rule, buyer)),
+        default=0,
+    )
+
+
+def calculate_price(
+    rules: Iterable[DiscountRule],
+    buyer: DiscountBuyer,
+    sku: str,
+    listing: Mapping[str, Any],
+    quantity: int,
+    now_ms: int,
+) -> DiscountedPrice:
+    """Return a member's unit price for the given quantity. The listing must have a price.
+
+    Percentages apply to the list price, or to the price tier if the rule sets `on_steps`.
+    """
+    list_price_minor = tier_price_minor = listing["price_minor"]
+    for min_quantity, price_minor in listing.get("price_steps", ()):
+        if quantity >= min_quantity:
+            tier_price_minor = price_minor
+    best = DiscountedPrice(tier_price_minor)
+    for rule in sorted(rules, key=lambda candidate: str(candidate["name"])):
+        if not matches_buyer(rule, buyer) or not matches_listing(rule, sku, listing):
+            continue
+        if quantity < rule.get("from_packs", 1) or is_expired(rule, now_ms):
+            continue
+        if "each_minor" in rule:
+            if rule["currency"] != listing["currency"]:
+                continue
+            unit_price_minor = rule["each_minor"]
+        else:
+            base_minor = tier_price_minor if rule.get("on_steps") else list_price_minor
+            unit_price_minor = base_minor - base_minor * get_discount_bp(rule, buyer) // BASIS_POINTS
+        if unit_price_minor < best.unit_price_minor:
+            best = DiscountedPrice(unit_price_minor, rule["name"])
+    return best
+
+
+def get_discount_bp(rule: DiscountRule, buyer: DiscountBuyer) -> int:
+    """Return the buyer's discount in basis points. Mutual rules are capped at what the buyer grants."""
+    discount_bp = int(rule.get("off_bp", 0))
+    return min(discount_bp, buyer.reciprocal_bp) if rule["who"] == MUTUAL else discount_bp
+
+
+def is_expired(rule: DiscountRule, now_ms: int) -> bool:
+    """Return whether the rule has expired."""
+    return now_ms > int(rule.get("until_ms", now_ms))
+
+
+def _is_storewide(rule: DiscountRule, now_ms: int) -> bool:
+    """Return whether the rule currently applies to all listings and quantities."""
+    return (
+        not is_expired(rule, now_ms)
+        and rule.get("from_packs", 1) == 1
+        and not any(name in rule for name in _LISTING_FILTERS)
+    )
+
+
+def matches_buyer(rule: DiscountRule, buyer: DiscountBuyer) -> bool:
+    """Return whether the buyer is in the rule's audience."""
+    match rule["who"]:
+        case "members":
+            return True
+        case "criterion":
+            return buyer.meets_criterion(rule.get("criterion", ""))
+        case "named":
+            return buyer.member_id in rule.get("members", ())
+        case _:
+            # A fixed price has no percentage that could be reciprocated.
+            return rule["who"] == MUTUAL and "off_bp" in rule and buyer.reciprocal_bp > 0
+
+
+def matches_listing(rule: DiscountRule, sku: str, listing: Mapping[str, Any]) -> bool:
+    """Return whether the listing matches each of the rule's `category`, `tag` and `skus` filters."""
+    category = rule.get("category", [])
+    return (
+        sku in rule.get("skus", (sku,))
+        and list(listing.get("category", []))[: len(category)] == list(category)
+        and ("tag" not in rule or rule["tag"] in listing.get("tags", ()))
+    )

@@ -1,0 +1,186 @@
+"""Signed heads, which commit to one version of a member's catalog, and their ordering.
+
+Fetching the records behind a head is up to the caller. See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
+from coopnode.protocol.crypto.signing import SignedObject
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    MAX_CLOCK_SKEW_MS,
+    MAX_DELTA_BYTES,
+    MAX_DELTA_OPS,
+    MAX_HEAD_BYTES,
+    MAX_INT,
+    MAX_STREAM,
+)
+
+HEAD_DOMAIN = "head"
+ZERO_HASH = bytes(32)
+_U64 = validation.integer(0, MAX_INT)
+_HASH = validation.binary(32)
+_ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("v", validation.integer(1, 1)),
+    ("member", validation.binary(MEMBER_ID_BYTES)),
+    ("stream", validation.integer(0, MAX_STREAM)),
+    ("epoch", validation.integer(0, 2**48)),
+    ("rev", _U64),
+    ("instance", validation.binary(8)),
+    ("prev", _HASH),
+    ("state_root", _HASH),
+    ("records", _U64),
+    ("bytes", _U64),
+    ("since_rev", _U64),
+    ("ops_root", _HASH),
+    ("ops_count", validation.integer(0, MAX_DELTA_OPS)),
+    ("ops_bytes", validation.integer(0, MAX_DELTA_BYTES)),
+    ("flags", validation.integer(0, 0)),
+)
+
+
+class StreamId(NamedTuple):
+    """Identifies a catalog stream by author and number (0 is public, 1 is members only)."""
+
+    member_id: bytes
+    number: int
+
+
+class StreamVersion(NamedTuple):
+    """Position in a stream; the highest wins. `rev` is a hybrid logical clock in microseconds."""
+
+    epoch: int
+    rev: int
+
+
+@dataclass(frozen=True, slots=True)
+class SignedHead:
+    """A decoded head. `signed` holds the original bytes for relaying; check them with `verify_head`."""
+
+    signed: SignedObject
+    stream: StreamId
+    version: StreamVersion
+    instance: bytes
+    prev: bytes
+    state_root: bytes
+    record_count: int
+    record_bytes: int
+    since_rev: int
+    ops_root: bytes
+    ops_count: int
+    ops_bytes: int
+
+    @property
+    def head_id(self) -> bytes:
+        """SHA-256 of the body, 32 bytes."""
+        return self.signed.object_id
+
+    @property
+    def signed_at_ms(self) -> int:
+        """Signing time according to the author's clock."""
+        return self.version.rev // 1000
+
+
+def encode_head_body(
+    *,
+    stream: StreamId,
+    version: StreamVersion,
+    instance: bytes,
+    prev: bytes,
+    state_root: bytes,
+    record_count: int,
+    record_bytes: int,
+    since_rev: int = 0,
+    ops_root: bytes = ZERO_HASH,
+    ops_count: int = 0,
+    ops_bytes: int = 0,
+) -> bytes:
+    """Encode the body of a head. Without a delta `since_rev` is 0 and replicas use trie sync."""
+    return encode(
+        [
+            1,
+            stream.member_id,
+            stream.number,
+            version.epoch,
+            version.rev,
+            instance,
+            prev,
+            state_root,
+            record_count,
+            record_bytes,
+            since_rev,
+            ops_root,
+            ops_count,
+            ops_bytes,
+            0,
+        ]
+    )
+
+
+def decode_head(data: bytes) -> SignedHead:
+    """Decode a head without verifying it. Raises ProtocolError for invalid encoding or wrong_version."""
+    signed = signing.parse_signed_object(data, MAX_HEAD_BYTES)
+    value = decode(signed.body, MAX_HEAD_BYTES)
+    if type(value) is list and value and type(value[0]) is int and value[0] != 1:
+        raise ProtocolError(RejectionReason.WRONG_VERSION, f"heads of version {value[0]} are not known here")
+    row = validation.check_row(value, _ROW)
+    if (row[10] == 0) != (row[12] == 0) or row[10] >= row[4]:
+        raise ProtocolError(
+            RejectionReason.OUT_OF_RANGE, "a head with operations names an earlier rev, one without names none"
+        )
+    if row[12] == 0 and (row[11] != ZERO_HASH or row[13] != 0):
+        raise ProtocolError(
+            RejectionReason.OUT_OF_RANGE, "a head without operations has zero bytes for their root, and no size"
+        )
+    return SignedHead(signed, StreamId(row[1], row[2]), StreamVersion(row[3], row[4]), *row[5:14])
+
+
+def verify_head(head: SignedHead, coop_id: bytes, identity: MemberIdentity) -> None:
+    """Verify the author's signature with the key for the head's epoch.
+
+    Raises ProtocolError (epoch_not_fenced, identity_frozen, bad_signature).
+    """
+    identity.verify(head.signed, HEAD_DOMAIN, coop_id, head.version.epoch)
+
+
+def check_head_supersedes(new: SignedHead, current: SignedHead | None) -> None:
+    """Raise ProtocolError unless `new` is newer than `current`.
+
+    The reason is stale for an older or identical head, and equivocation for different content at the same version. On
+    equivocation the caller keeps both as evidence and uses `wins_tie` until a newer head arrives.
+    """
+    if current is None or new.version > current.version:
+        return
+    if new.version == current.version and new.head_id != current.head_id:
+        raise ProtocolError(
+            RejectionReason.EQUIVOCATION, "the author signed two different heads with one epoch and rev"
+        )
+    raise ProtocolError(RejectionReason.STALE, "a later head of this stream is known")
+
+
+def wins_tie(new: SignedHead, current: SignedHead) -> bool:
+    """Return whether `new` has the same version as `current` and wins by having the lower ID."""
+    return new.version == current.version and new.head_id < current.head_id
+
+
+def check_not_future(head: SignedHead, now_ms: int) -> None:
+    """Raise ProtocolError (future) if the head is over 5 minutes ahead. Defer such heads; do not relay them."""
+    ahead_ms = head.version.rev // 1000 - now_ms
+    if ahead_ms > MAX_CLOCK_SKEW_MS:
+        raise ProtocolError(
+            RejectionReason.FUTURE, f"the head is dated {ahead_ms // 1000} seconds ahead of this node's clock"
+        )
+
+
+def next_version(current: StreamVersion | None, epoch: int, now_us: int) -> StreamVersion:
+    """Return the version for our next head: the current time, but always above `current`."""
+    if current is None or epoch > current.epoch:
+        return StreamVersion(epoch, max(now_us, 1))
+    return StreamVersion(current.epoch, max(now_us, current.rev + 1))

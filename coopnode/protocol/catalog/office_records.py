@@ -1,0 +1,126 @@
+"""Office records: shared content, such as guides and brands, published by office holders.
+
+Records are never edited by others. An office holder publishes a newer version of the same subject in their own stream.
+A record is valid if its author held the office at the time that it states, so it outlasts their term. See
+protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import discounts, records
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, MAX_SKU_BYTES, MAX_TEXT_BYTES, MAX_TITLE_BYTES
+
+GUIDE, HANDBOOK = "guide", "handbook"
+"""Collections of pages: public, and members only."""
+EDITOR = "editor"
+"""The office that publishes pages."""
+BRAND, LABEL = "brand", "label"
+"""Collections of the co-op's brands and of the licenses to use them."""
+STEWARD = "steward"
+"""The office that publishes brands and their licenses."""
+PUBLIC_OFFICE_COLLECTIONS = frozenset({GUIDE, BRAND, LABEL})
+"""Collections that every node shows publicly."""
+OfficeTerm = tuple[int, int]
+"""Start and end of a term of office, in milliseconds."""
+
+_PAGE: tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]] = (
+    {"title": validation.text(1, MAX_TITLE_BYTES)},
+    {"note": validation.text(1, 500), "text": validation.text(0, MAX_TEXT_BYTES, multiline=True)},
+)
+_LABEL_TEXT = validation.text(1, 100)
+_SCHEMAS = {
+    GUIDE: _PAGE,
+    HANDBOOK: _PAGE,
+    BRAND: (
+        {"name": _LABEL_TEXT},
+        {
+            "gone": validation.boolean,
+            "guide": validation.text(1, MAX_SKU_BYTES),
+            "mark": validation.text(1, 500),
+            "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
+        },
+    ),
+    LABEL: (
+        {},
+        {
+            "category": validation.array(_LABEL_TEXT, 1, 8),
+            "gone": validation.boolean,
+            "skus": validation.array(validation.text(1, MAX_SKU_BYTES), 1, 128),
+            "tag": _LABEL_TEXT,
+            "until_ms": validation.integer(0, 2**53),
+        },
+    ),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class OfficeRecord:
+    """A decoded office record."""
+
+    collection: str
+    subject: str
+    """Records with the same subject are versions of one document."""
+    at_ms: int
+    author_id: bytes
+    fields: Mapping[str, Any]
+
+
+def make_office_record_key(subject: str, at_ms: int) -> bytes:
+    """Return the record key for a subject and time."""
+    return f"{subject}/{at_ms}".encode()
+
+
+def decode_office_record(author_id: bytes, collection: str, key: bytes, value: bytes) -> OfficeRecord:
+    """Decode a member's office record. Raises ProtocolError (record_key, record_value) or for invalid encoding."""
+    subject, _, digits = key.decode(errors="replace").rpartition("/")
+    if (
+        not subject
+        or not digits.isascii()
+        or not digits.isdigit()
+        or make_office_record_key(subject, int(digits)) != key
+    ):
+        raise ProtocolError(RejectionReason.RECORD_KEY, "the key says what it is about, a slash, and the time")
+    fields = records.decode_record(collection, key, value)
+    check_office_record(collection, fields)
+    return OfficeRecord(collection, subject, int(digits), author_id, fields)
+
+
+def check_office_record(collection: str, fields: Mapping[str, Any]) -> None:
+    """Raise ProtocolError (record_value) if the fields violate the collection's schema."""
+    try:
+        validation.check_fields(dict(fields), *_SCHEMAS[collection], allow_extra=True)
+    except ProtocolError as error:
+        raise ProtocolError(RejectionReason.RECORD_VALUE, error.detail) from error
+
+
+def group_valid_records(
+    office_records: Iterable[OfficeRecord], terms: Mapping[bytes, Sequence[OfficeTerm]], now_ms: int
+) -> dict[str, tuple[OfficeRecord, ...]]:
+    """Return the valid records by subject, newest first.
+
+    `terms` maps each member to the periods in which they held the office.
+    """
+    by_subject: defaultdict[str, list[OfficeRecord]] = defaultdict(list)
+    for record in sorted(
+        office_records, key=lambda record: (record.at_ms, record.author_id, record.collection), reverse=True
+    ):
+        was_in_office = any(
+            first_ms <= record.at_ms <= last_ms for first_ms, last_ms in terms.get(record.author_id, ())
+        )
+        if was_in_office and record.at_ms <= now_ms + MAX_CLOCK_SKEW_MS:
+            by_subject[record.subject].append(record)
+    return {subject: tuple(versions) for subject, versions in sorted(by_subject.items())}
+
+
+def can_use_brand(license_record: Mapping[str, Any] | None, sku: str, listing: Mapping[str, Any], now_ms: int) -> bool:
+    """Return whether a listing may use a co-op brand under the seller's latest license, if any."""
+    if license_record is None or license_record.get("gone") or now_ms > license_record.get("until_ms", now_ms):
+        return False
+    return discounts.matches_listing(license_record, sku, listing)

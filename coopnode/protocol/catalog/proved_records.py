@@ -1,0 +1,91 @@
+"""Bundles of records with Merkle proofs, for light nodes and buyers' clients.
+
+Each record is proved independently against a signed head, which the caller must verify. A relaying node can omit
+records but cannot alter, reattribute or invent them. See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import head, proof
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    MAX_COLLECTION_BYTES,
+    MAX_HEAD_BYTES,
+    MAX_INT,
+    MAX_KEY_BYTES,
+    MAX_PROOF_BYTES,
+    MAX_PROVED_BYTES,
+    MAX_PROVED_ROWS,
+    MAX_VALUE_BYTES,
+)
+
+_ROWS = validation.tuple_of(
+    ("head", validation.integer(0, MAX_PROVED_ROWS - 1)),
+    ("collection", validation.text(1, MAX_COLLECTION_BYTES)),
+    ("key", validation.blob(1, MAX_KEY_BYTES)),
+    ("value", validation.nullable(validation.blob(0, MAX_VALUE_BYTES))),
+    ("proof", validation.blob(1, MAX_PROOF_BYTES)),
+)
+_BUNDLE: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("v", validation.integer(1, 1)),
+    ("total", validation.integer(0, MAX_INT)),
+    ("heads", validation.array(validation.blob(65, MAX_HEAD_BYTES + 64), 0, MAX_PROVED_ROWS)),
+    ("rows", validation.array(_ROWS, 0, MAX_PROVED_ROWS)),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ProvedRecord:
+    """A record with its proof against `head`. A `value` of None means that the key is absent."""
+
+    head: SignedHead
+    collection: str
+    key: bytes
+    value: bytes | None
+    proof: bytes
+
+    def verify(self) -> None:
+        """Raise ProtocolError (proof_mismatch) if the proof fails. Does not verify the head's signature."""
+        proof.verify_record_proof(self.proof, self.head, self.collection, self.key).check(self.key, self.value)
+
+
+@dataclass(frozen=True, slots=True)
+class ProvedRecordBundle:
+    """Proved records in the sender's order. `total` is the sender's unverifiable count of all matches."""
+
+    total: int
+    rows: tuple[ProvedRecord, ...]
+
+
+def encode_proved_records(total: int, rows: Sequence[ProvedRecord]) -> bytes:
+    """Encode records, storing each head once. The caller must respect the size limits."""
+    head_indexes: dict[bytes, int] = {}
+    encoded_rows = [
+        [
+            head_indexes.setdefault(row.head.signed.to_bytes(), len(head_indexes)),
+            row.collection,
+            row.key,
+            row.value,
+            row.proof,
+        ]
+        for row in rows
+    ]
+    return encode([1, total, list(head_indexes), encoded_rows])
+
+
+def decode_proved_records(data: bytes) -> ProvedRecordBundle:
+    """Decode a bundle without verifying signatures or proofs. Raises ProtocolError if it is malformed."""
+    value = validation.check_row(decode(data, MAX_PROVED_BYTES), _BUNDLE)
+    decoded_heads = [head.decode_head(encoded) for encoded in value[2]]
+    rows = []
+    for index, collection, key, record, proof in value[3]:
+        if index >= len(decoded_heads):
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a row names a head that is not there")
+        rows.append(ProvedRecord(decoded_heads[index], collection, key, record, proof))
+    return ProvedRecordBundle(value[1], tuple(rows))

@@ -1,0 +1,220 @@
+"""Per-author publishing quotas and the token buckets that enforce them.
+
+Exceeding a quota delays relaying and fetching but never makes an item invalid, because nodes may apply different limits
+at a given moment. Buckets only report how long to wait. Times are monotonic milliseconds. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, fields
+from enum import StrEnum
+from typing import NamedTuple
+
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.limits import MAX_DELTA_BYTES, MAX_DELTA_OPS, MIB
+
+MINUTE_MS = 60_000
+HEADS_BURST_MS = 10_000
+"""Burst window for heads. Shorter than a minute because every node must verify each head."""
+MIN_CONNECTION_RATE_PER_MINUTE = 30_000
+MAX_CONNECTION_RATE_PER_MINUTE = 120_000
+CONNECTION_BURST_MS = 10_000
+
+
+class QuotaTier(StrEnum):
+    """Class of authors that a quota applies to."""
+
+    ACTIVE = "active"
+    APPLICANT = "applicant"
+    """All non-members share one quota."""
+
+
+def get_quota_tier(*, is_member: bool) -> QuotaTier:
+    """Return an author's quota tier. New tiers are added here and in `DEFAULT_QUOTAS`."""
+    return QuotaTier.ACTIVE if is_member else QuotaTier.APPLICANT
+
+
+@dataclass(frozen=True, slots=True)
+class AuthorQuota:
+    """Limits for one author. Each field is the policy parameter `quota_<tier>_<field>`."""
+
+    heads_a_minute: int
+    statements_a_minute: int
+    ops_a_minute: int
+    """Records changed by heads that have a delta."""
+    bytes_a_minute: int
+    """Bytes of deltas and statements, plus the full state size for heads without a delta."""
+    records: int
+    """Maximum records per stream. Larger streams are not fetched."""
+    bytes: int
+
+    def allows_head(self, head: SignedHead) -> bool:
+        """Return whether the state declared by `head` is within the per-stream limits."""
+        return head.record_count <= self.records and head.record_bytes <= self.bytes
+
+
+DEFAULT_QUOTAS: dict[QuotaTier, AuthorQuota] = {
+    QuotaTier.ACTIVE: AuthorQuota(3_000, 600, 60_000, 64 * MIB, 5_000_000, 2_048 * MIB),
+    QuotaTier.APPLICANT: AuthorQuota(6, 60, MAX_DELTA_OPS, 1 * MIB, 1_000, 1 * MIB),
+}
+QUOTA_BOUNDS: dict[str, tuple[int, int]] = {
+    "heads_a_minute": (6, 60_000),
+    "statements_a_minute": (6, 60_000),
+    "ops_a_minute": (MAX_DELTA_OPS, 10**8),
+    "bytes_a_minute": (MAX_DELTA_BYTES, 10**12),
+    "records": (1_000, 10**9),
+    "bytes": (MAX_DELTA_BYTES, 10**13),
+}
+"""Range that a vote can set. The minimums ensure that any single head can always be published."""
+
+
+def get_quota_parameter_name(tier: QuotaTier, field: str) -> str:
+    """Return the name of a policy parameter, such as `quota_active_heads_a_minute`."""
+    return f"quota_{tier}_{field}"
+
+
+def get_quota(policy: Mapping[str, int | str], tier: QuotaTier) -> AuthorQuota:
+    """Return the current quota for a tier, using defaults for missing or non-integer values."""
+    values = {}
+    for field in fields(AuthorQuota):
+        low, high = QUOTA_BOUNDS[field.name]
+        configured = policy.get(get_quota_parameter_name(tier, field.name))
+        values[field.name] = (
+            min(max(configured, low), high)
+            if isinstance(configured, int)
+            else getattr(DEFAULT_QUOTAS[tier], field.name)
+        )
+    return AuthorQuota(**values)
+
+
+class TokenBucket:
+    """Token bucket that refills at `rate_per_minute` up to `burst`.
+
+    A cost above `burst` waits for a full bucket and leaves a debt, so nothing waits forever. Usage in any period is at
+    most rate * time plus the larger of `burst` and the largest single cost.
+    """
+
+    def __init__(self, rate_per_minute: int, burst: int, now_ms: int) -> None:
+        self._rate_per_minute = rate_per_minute
+        self._burst = burst
+        # In units of 1/60000 token, so that each millisecond adds an integer amount.
+        self._level = burst * MINUTE_MS
+        self._updated_at_ms = now_ms
+
+    def set_rate(self, rate_per_minute: int, burst: int, now_ms: int) -> None:
+        """Change the rate and burst without refunding consumed tokens."""
+        self._refill(now_ms)
+        self._rate_per_minute, self._burst = rate_per_minute, burst
+        self._level = min(self._level, burst * MINUTE_MS)
+
+    def get_wait_ms(self, now_ms: int, cost: int) -> int:
+        """Return the time until `cost` is available, or 0 if it is available now."""
+        self._refill(now_ms)
+        return max(0, -((self._level - min(cost, self._burst) * MINUTE_MS) // self._rate_per_minute))
+
+    def try_consume(self, now_ms: int, cost: int) -> int:
+        """Consume `cost` and return 0, or consume nothing and return the time to wait."""
+        wait_ms = self.get_wait_ms(now_ms, cost)
+        if wait_ms == 0:
+            self._level -= cost * MINUTE_MS
+        return wait_ms
+
+    def force_consume(self, now_ms: int, cost: int) -> int:
+        """Consume `cost` unconditionally and return the time until any debt is repaid."""
+        self._refill(now_ms)
+        self._level -= cost * MINUTE_MS
+        return self.get_wait_ms(now_ms, 0)
+
+    def _refill(self, now_ms: int) -> None:
+        elapsed_ms = max(0, now_ms - self._updated_at_ms)
+        self._updated_at_ms = max(now_ms, self._updated_at_ms)
+        self._level = min(self._level + elapsed_ms * self._rate_per_minute, self._burst * MINUTE_MS)
+
+
+class QuotaCost(NamedTuple):
+    """Tokens that an item consumes from each bucket."""
+
+    heads: int = 0
+    statements: int = 0
+    ops: int = 0
+    bytes: int = 0
+
+
+def get_head_cost(head: SignedHead) -> QuotaCost:
+    """Return the cost of a head from its declared totals, which are known before fetching.
+
+    A head without a delta is charged for its full state, because the cost of trie sync is unknown.
+    """
+    if head.ops_count:
+        return QuotaCost(heads=1, ops=head.ops_count, bytes=head.ops_bytes)
+    return QuotaCost(heads=1, bytes=head.record_bytes)
+
+
+def get_statement_cost(data: bytes) -> QuotaCost:
+    """Return the cost of an encoded statement."""
+    return QuotaCost(statements=1, bytes=len(data))
+
+
+class AuthorRateLimiter:
+    """The token buckets of one author."""
+
+    def __init__(self, quota: AuthorQuota, now_ms: int) -> None:
+        self.quota = quota
+        self._buckets = tuple(
+            TokenBucket(rate_per_minute, burst, now_ms) for rate_per_minute, burst in _get_bucket_settings(quota)
+        )
+
+    def set_quota(self, quota: AuthorQuota, now_ms: int) -> None:
+        """Switch to a new quota after a change of policy or of the author's tier."""
+        if quota == self.quota:
+            return
+        self.quota = quota
+        for bucket, (rate_per_minute, burst) in zip(self._buckets, _get_bucket_settings(quota), strict=True):
+            bucket.set_rate(rate_per_minute, burst, now_ms)
+
+    def get_wait_ms(self, now_ms: int, cost: QuotaCost) -> int:
+        """Return the time until all of `cost` is available, or 0 if it is available now."""
+        waits = [
+            bucket.get_wait_ms(now_ms, amount) for bucket, amount in zip(self._buckets, cost, strict=True) if amount
+        ]
+        return max(waits, default=0)
+
+    def try_consume(self, now_ms: int, cost: QuotaCost) -> int:
+        """Consume `cost` from all buckets and return 0, or consume nothing and return the time to wait."""
+        wait_ms = self.get_wait_ms(now_ms, cost)
+        if wait_ms == 0:
+            self.force_consume(now_ms, cost)
+        return wait_ms
+
+    def get_limiting_bucket(self, now_ms: int, cost: QuotaCost) -> str:
+        """Return the name of the `QuotaCost` field whose bucket causes the longest wait."""
+        waits = zip(QuotaCost._fields, self._buckets, cost, strict=True)
+        return max(waits, key=lambda entry: entry[1].get_wait_ms(now_ms, entry[2]) if entry[2] else -1)[0]
+
+    def force_consume(self, now_ms: int, cost: QuotaCost) -> None:
+        """Consume `cost` unconditionally."""
+        for bucket, amount in zip(self._buckets, cost, strict=True):
+            bucket.force_consume(now_ms, amount)
+
+
+def make_connection_bucket(member_count: int, quota: AuthorQuota, now_ms: int) -> TokenBucket:
+    """Return the token bucket for a connection, charged one token per message and one per item.
+
+    The rate allows all members' quotas combined at one item per message. It is clamped between what catch-up needs and
+    what a node can validate.
+    """
+    rate_per_minute = 2 * member_count * (quota.heads_a_minute + quota.statements_a_minute)
+    rate_per_minute = min(max(rate_per_minute, MIN_CONNECTION_RATE_PER_MINUTE), MAX_CONNECTION_RATE_PER_MINUTE)
+    return TokenBucket(rate_per_minute, rate_per_minute * CONNECTION_BURST_MS // MINUTE_MS, now_ms)
+
+
+def _get_bucket_settings(quota: AuthorQuota) -> list[tuple[int, int]]:
+    """Return the (rate, burst) of each bucket, in the field order of `QuotaCost`."""
+    return [
+        (quota.heads_a_minute, max(1, quota.heads_a_minute * HEADS_BURST_MS // MINUTE_MS)),
+        (quota.statements_a_minute, quota.statements_a_minute),
+        (quota.ops_a_minute, quota.ops_a_minute),
+        # Allow a full catalog to be republished at once.
+        (quota.bytes_a_minute, max(quota.bytes, quota.bytes_a_minute)),
+    ]

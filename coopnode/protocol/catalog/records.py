@@ -1,0 +1,442 @@
+"""Catalog records: collections, keys and field schemas.
+
+A record is (collection, key, value). The trie commits to the raw bytes, so an invalid record does not invalidate its
+stream; it is counted and treated as absent. Unknown collections and fields are preserved and ignored for forward
+compatibility. See protocol/spec/catalog.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import lru_cache
+from itertools import pairwise
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.encoding import check_types, decode, encode, is_shortest_encoding, unpack
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.fields import is_valid_gtin as is_valid_gtin
+from coopnode.protocol.fields import validate_coordinates as validate_coordinates
+from coopnode.protocol.fields import validate_currency as validate_currency  # Re-exported for order validation.
+from coopnode.protocol.fields import validate_gtin, validate_unit_code, validate_url
+from coopnode.protocol.limits import (
+    MAX_COLLECTION_BYTES,
+    MAX_CRITERION_BYTES,
+    MAX_DEPTH,
+    MAX_GROUP_BUY_SHARES,
+    MAX_KEY_BYTES,
+    MAX_LOCATION_BYTES,
+    MAX_NAME_BYTES,
+    MAX_PRICE_MINOR,
+    MAX_QUANTITY_MILLI,
+    MAX_SKU_BYTES,
+    MAX_TESTIMONIAL_BYTES,
+    MAX_TEXT_BYTES,
+    MAX_TITLE_BYTES,
+    MAX_VALUE_BYTES,
+    STREAM_MEMBERS,
+    STREAM_PUBLIC,
+)
+
+LISTING, STOCK, PROFILE, STOREFRONT, POLICY = "listing", "stock", "profile", "storefront", "policy"
+RFQ, SECTION, TESTIMONIAL = "wanted", "section", "reference"
+MEMBERS_ONLY_COLLECTIONS = frozenset(
+    {"account", "booking", "cost", "countersigned", "discount", "handbook", "kept", "pool"}
+)
+"""Collections that only members may see, stored in a separate stream."""
+PROFILE_KEY = b"self"
+"""Key of a member's single profile record."""
+
+_LOWER = frozenset("abcdefghijklmnopqrstuvwxyz")
+_NAME_CHARS = _LOWER | frozenset("0123456789-")
+_HEX = frozenset(b"0123456789abcdef")
+
+
+def get_stream_number(collection: str) -> int:
+    """Return the number of the stream that holds a collection."""
+    return STREAM_MEMBERS if collection in MEMBERS_ONLY_COLLECTIONS else STREAM_PUBLIC
+
+
+def check_collection(name: Any) -> None:
+    """Raise ProtocolError (record_key) unless the name matches `[a-z][a-z0-9-]{0,31}`."""
+    if (
+        type(name) is not str
+        or not 1 <= len(name) <= MAX_COLLECTION_BYTES
+        or name[0] not in _LOWER
+        or not _NAME_CHARS.issuperset(name)
+    ):
+        raise ProtocolError(RejectionReason.RECORD_KEY, "a collection is named by 1 to 32 of a-z, 0-9 and '-'")
+
+
+def check_sku(sku: str) -> None:
+    """Raise ProtocolError (record_key) if the SKU is empty, too long, padded or has control characters."""
+    size = _utf8_length(sku)
+    if not 1 <= size <= MAX_SKU_BYTES:
+        raise ProtocolError(RejectionReason.RECORD_KEY, f"a sku has 1 to {MAX_SKU_BYTES} bytes, not {size}")
+    if sku != sku.strip() or (not sku.isprintable() and any(map(validation.is_control, sku))):
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY, "a sku may not begin or end with a space, nor hold control characters"
+        )
+
+
+def make_listing_key(sku: str) -> bytes:
+    """Return the record key of a listing."""
+    check_sku(sku)
+    return sku.encode()
+
+
+def make_stock_key(sku: str, location: str = "") -> bytes:
+    """Return the record key for stock at a location. The empty location is the default one."""
+    check_sku(sku)
+    if _utf8_length(location) > MAX_LOCATION_BYTES or any(map(validation.is_control, location)):
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY, f"a location has at most {MAX_LOCATION_BYTES} bytes, no control characters"
+        )
+    return f"{sku}\0{location}".encode()
+
+
+def split_stock_key(key: bytes) -> tuple[str, str]:
+    """Return the (sku, location) of a stock key. Raises ProtocolError (record_key)."""
+    text = _decode_key(key)
+    sku, separator, location = text.partition("\0")
+    if not separator or make_stock_key(sku, location) != key:
+        raise ProtocolError(RejectionReason.RECORD_KEY, "a stock key is a sku, a zero byte and a location")
+    return sku, location
+
+
+def check_record_key(collection: str, key: Any) -> None:
+    """Raise ProtocolError (record_key) if the key is invalid for the collection."""
+    if type(key) is not bytes or not 1 <= len(key) <= MAX_KEY_BYTES:
+        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key has 1 to {MAX_KEY_BYTES} bytes")
+    if collection in (LISTING, "pool"):
+        check_sku(_decode_key(key))
+    elif collection == STOCK:
+        split_stock_key(key)
+    elif collection == PROFILE and key != PROFILE_KEY:
+        raise ProtocolError(RejectionReason.RECORD_KEY, "a member has one profile, under the key 'self'")
+    elif collection == TESTIMONIAL and not (len(key) == 16 and _HEX.issuperset(key)):
+        raise ProtocolError(RejectionReason.RECORD_KEY, "a reference has the first 16 hex digits of its id as key")
+
+
+def decode_record(collection: str, key: bytes, value: bytes) -> dict[str, Any]:
+    """Decode a record and validate it against its collection's schema.
+
+    Raises ProtocolError (record_key, record_value) or for invalid encoding.
+    """
+    check_record_key(collection, key)
+    if len(value) <= MAX_VALUE_BYTES:
+        unpacked: dict[str, Any] = unpack(value)
+        if _is_valid_fast(collection, unpacked) and is_shortest_encoding(unpacked, value):
+            return unpacked
+    # Slow path: check the rules in specification order to report the right reason.
+    decoded: dict[str, Any] = decode(value, MAX_VALUE_BYTES)
+    check_record_value(collection, decoded)
+    return decoded
+
+
+def _is_valid_fast(collection: str, value: Any) -> bool:
+    """Return whether `value` would pass `check_types` and `check_record_value`, in a single pass."""
+    validators = _get_field_validators(collection, tuple(value)) if type(value) is dict else None
+    if validators is None:
+        return False
+    try:
+        for check, item in zip(validators, value.values(), strict=True):
+            check(item, "")
+    except ProtocolError:
+        return False
+    return True
+
+
+@lru_cache(maxsize=256)
+def _get_field_validators(collection: str, names: tuple[Any, ...]) -> tuple[validation.FieldValidator, ...] | None:
+    """Return each field's validator, or None if the names alone are invalid. Few distinct name sets occur."""
+    if any(type(name) is not str for name in names) or any(map(str.__ge__, names, names[1:])):
+        return None
+    required, optional = _SCHEMAS.get(collection, ({}, {}))
+    try:
+        if not required.keys() <= set(names):
+            return None
+        for check in _CROSS_FIELD_CHECKS.get(collection, ()):
+            check(names)
+    except ProtocolError:
+        return None
+    return tuple(_with_type_check(required.get(name) or optional.get(name)) for name in names)
+
+
+def _with_type_check(check: validation.FieldValidator | None) -> validation.FieldValidator:
+    """Add `check_types` where a field's validator does not imply it: for unknown fields and maps."""
+    if check is not None and check not in _MAP_CHECKS:
+        return check
+
+    def check_both(value: Any, name: str) -> None:
+        check_types(value, MAX_DEPTH - 1)
+        if check is not None:
+            check(value, name)
+
+    return check_both
+
+
+def check_record_value(collection: str, value: Any) -> None:
+    """Raise ProtocolError (record_value) if a decoded value violates the collection's schema."""
+    schema = _SCHEMAS.get(collection)
+    try:
+        if schema is None:
+            validation.check_fields(value, {}, allow_extra=True)
+            return
+        required, optional = schema
+        validation.check_fields(value, required, optional, allow_extra=True)
+    except ProtocolError as error:
+        raise ProtocolError(RejectionReason.RECORD_VALUE, error.detail) from error
+    for check in _CROSS_FIELD_CHECKS.get(collection, ()):
+        check(value)
+
+
+def encode_record(collection: str, key: bytes, value: dict[str, Any]) -> bytes:
+    """Validate and encode a record. Raises ProtocolError as `decode_record` does."""
+    check_collection(collection)
+    check_record_key(collection, key)
+    # Run the slower check only to produce an error message.
+    if not _is_valid_fast(collection, dict(sorted(value.items()))):
+        check_record_value(collection, value)
+    encoded = encode(value)
+    if len(encoded) > MAX_VALUE_BYTES:
+        raise ProtocolError(
+            RejectionReason.TOO_LARGE, f"a record has at most {MAX_VALUE_BYTES} bytes, not {len(encoded)}"
+        )
+    return encoded
+
+
+def _utf8_length(text: str) -> int:
+    try:
+        return len(text.encode())
+    except UnicodeEncodeError as error:
+        raise ProtocolError(RejectionReason.RECORD_KEY, "a key is text that UTF-8 can hold") from error
+
+
+def _decode_key(key: bytes) -> str:
+    try:
+        return key.decode()
+    except UnicodeDecodeError as error:
+        raise ProtocolError(RejectionReason.RECORD_KEY, "the key is not UTF-8") from error
+
+
+def _validate_price_tiers(value: Any, name: str) -> None:
+    _PRICE_TIERS(value, name)
+    if any(low[0] >= high[0] for low, high in pairwise(value)):
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must begin with the fewest packs")
+
+
+_PRICE_TIERS = validation.array(
+    validation.tuple_of(
+        ("packs", validation.integer(2, 10**9)), ("price_minor", validation.integer(0, MAX_PRICE_MINOR))
+    ),
+    1,
+    16,
+)
+_SHORT = validation.text(1, 500)
+_LABEL = validation.text(1, 100)
+_NAME = validation.text(1, MAX_NAME_BYTES)
+_TEXT = validation.text(0, MAX_TEXT_BYTES, multiline=True)
+_MS = validation.integer(0, 2**53)
+_COUNT = validation.integer(1, 10**9)
+_MEMBER = validation.binary(20)
+_SKU = validation.text(1, MAX_SKU_BYTES)
+
+_ATTRIBUTES = validation.string_map(32, 100, 500)
+_MAP_CHECKS = (_ATTRIBUTES, validate_coordinates)
+"""Validators that accept a map. None of them checks key order."""
+
+_LISTING_REQUIRED: dict[str, validation.FieldValidator] = {"title": validation.text(1, MAX_TITLE_BYTES)}
+_LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
+    "attributes": _ATTRIBUTES,
+    "brand": _LABEL,
+    "category": validation.array(_LABEL, 1, 8),
+    "currency": validate_currency,
+    "gtin": validate_gtin,
+    "language": validation.text(2, 35),
+    "minimum": validation.integer(1, 10**9),
+    "mpn": _LABEL,
+    "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
+    "picture_urls": validation.array(validate_url, 1, 16),
+    "pictures": validation.array(validation.binary(32), 1, 16),
+    "price_minor": validation.integer(0, MAX_PRICE_MINOR),
+    "price_steps": _validate_price_tiers,
+    "tags": validation.array(_LABEL, 1, 32),
+    "tax_bp": validation.integer(0, 10_000),
+    "tax_included": validation.boolean,
+    "text": _TEXT,
+    "unit": validate_unit_code,
+    "url": validate_url,
+    "variant_of": validation.text(1, MAX_SKU_BYTES),
+    "weight_g": validation.integer(0, 10**9),
+}
+_SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]] = {
+    LISTING: (_LISTING_REQUIRED, _LISTING_OPTIONAL),
+    STOCK: (
+        {"said_ms": _MS},
+        {"quantity_milli": validation.integer(0, MAX_QUANTITY_MILLI), "available": validation.boolean},
+    ),
+    PROFILE: (
+        {"name": _NAME},
+        {
+            "address": validation.text(1, 500, multiline=True),
+            "country": validation.text(2, 2),
+            "email": _SHORT,
+            "languages": validation.array(validation.text(2, 35), 1, 16),
+            "opening_hours": _SHORT,
+            "phone": validation.text(1, 40),
+            "place": validate_coordinates,
+            "text": _TEXT,
+            "url": validate_url,
+        },
+    ),
+    STOREFRONT: (
+        {"name": _NAME},
+        {"colour": validation.integer(0, 0xFFFFFF), "logo": validation.binary(32), "text": _TEXT},
+    ),
+    SECTION: (
+        {"name": _NAME},
+        {
+            "goes": validation.one_of("with", "instead"),
+            "goods": validation.array(
+                validation.tuple_of(
+                    ("member", _MEMBER),
+                    ("sku", _SKU),
+                    ("packs", validation.integer(1, 10**9)),
+                    ("text", validation.text(0, 500, multiline=True)),
+                ),
+                1,
+                64,
+            ),
+            "of": validation.tuple_of(("member", _MEMBER), ("sku", _SKU)),
+            "position": validation.integer(0, 10**6),
+            "text": _TEXT,
+            "together": validation.boolean,
+        },
+    ),
+    POLICY: (
+        {"kind": validation.text(1, 40)},
+        {
+            "category": validation.array(_LABEL, 1, 8),
+            "commission_bp": validation.integer(0, 10_000),
+            "countries": validation.array(validation.text(2, 2), 1, 250),
+            "currency": validate_currency,
+            "days": validation.tuple_of(("least", validation.integer(0, 365)), ("most", validation.integer(0, 365))),
+            "fee_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "free_from_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "members": validation.array(_MEMBER, 1, 256),
+            "minimum_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "most_g": validation.integer(1, 10**9),
+            "name": _NAME,
+            "per_km_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "per_stop_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "skus": validation.array(_SKU, 1, 128),
+            "tag": _LABEL,
+            "tax_bp": validation.integer(0, 10_000),
+            "until_ms": _MS,
+            "within_m": validation.integer(1, 21_000_000),
+        },
+    ),
+    "cost": ({"currency": validate_currency, "month_minor": validation.integer(1, MAX_PRICE_MINOR)}, {"text": _TEXT}),
+    "discount": (
+        {"name": _NAME, "who": validation.one_of("members", "criterion", "named", "mutual")},
+        {
+            "category": validation.array(_LABEL, 1, 8),
+            "criterion": validation.text(1, MAX_CRITERION_BYTES),
+            "currency": validate_currency,
+            "each_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "from_packs": validation.integer(1, 10**9),
+            "members": validation.array(_MEMBER, 1, 256),
+            "off_bp": validation.integer(1, 10_000),
+            "on_steps": validation.boolean,
+            "skus": validation.array(_SKU, 1, 128),
+            "tag": _LABEL,
+            "until_ms": _MS,
+        },
+    ),
+    "pool": (
+        {
+            "closes_ms": _MS,
+            "currency": validate_currency,
+            "least_packs": _COUNT,
+            "most_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "owner": _MEMBER,
+            "sku": _SKU,
+            "state": validation.one_of("open", "buying", "bought", "off"),
+            "taken": validation.integer(0, 10**9),
+            "title": _LISTING_REQUIRED["title"],
+        },
+        {
+            "may_leave": validation.boolean,
+            "text": _TEXT,
+            "where": validation.text(1, 500, multiline=True),
+            "why": _LABEL,
+        }
+        | {"shares": validation.array(validation.binary(8), 1, MAX_GROUP_BUY_SHARES)}
+        | dict.fromkeys(("most", "own", "pieces", "spare"), _COUNT),
+    ),
+    # Signed by the buyer. The signature is verified by the testimonial module.
+    TESTIMONIAL: ({"said": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
+    RFQ: (
+        {"title": _LISTING_REQUIRED["title"], "said_ms": _MS},
+        {
+            "budget_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "currency": validate_currency,
+            "kind": validation.one_of("help", "offer"),
+            "purpose": _TEXT,
+            "quantity_milli": validation.integer(1, MAX_QUANTITY_MILLI),
+            "text": _TEXT,
+            "unit": validate_unit_code,
+            "until_ms": _MS,
+            "where": validation.text(1, 200),
+        },
+    ),
+}
+
+
+# Cross-field checks use only field names, given as the map itself or as a tuple.
+def _check_price_currency(value: Collection[str]) -> None:
+    if ("price_minor" in value) != ("currency" in value):
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_minor' and 'currency' go together")
+    if "price_steps" in value and "price_minor" not in value:
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_steps' need a 'price_minor'")
+
+
+def _check_money_currency(value: Collection[str]) -> None:
+    if "currency" not in value and not _MONEY_FIELDS.isdisjoint(value):
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "an amount of money needs a 'currency'")
+
+
+def _check_discount_type(value: Collection[str]) -> None:
+    if ("off_bp" in value) == ("each_minor" in value) or ("each_minor" in value) != ("currency" in value):
+        raise ProtocolError(
+            RejectionReason.RECORD_VALUE, "a discount says either 'off_bp', or 'each_minor' with its 'currency'"
+        )
+
+
+def _check_budget_currency(value: Collection[str]) -> None:
+    if ("budget_minor" in value) != ("currency" in value):
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'budget_minor' and 'currency' go together")
+
+
+def _check_related_listing(value: Collection[str]) -> None:
+    if ("goes" in value) != ("of" in value):
+        raise ProtocolError(
+            RejectionReason.RECORD_VALUE, "'goes' says how, and 'of' with which article: they go together"
+        )
+
+
+def _check_stock_type(value: Collection[str]) -> None:
+    if ("quantity_milli" in value) == ("available" in value):
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "stock says either 'quantity_milli' or 'available'")
+
+
+_MONEY_FIELDS = frozenset({"fee_minor", "free_from_minor", "minimum_minor", "per_km_minor", "per_stop_minor"})
+_CROSS_FIELD_CHECKS = {
+    LISTING: (_check_price_currency,),
+    STOCK: (_check_stock_type,),
+    POLICY: (_check_money_currency,),
+    SECTION: (_check_related_listing,),
+    RFQ: (_check_budget_currency,),
+    "discount": (_check_discount_type,),
+}

@@ -1,0 +1,48 @@
+"""Replica modes: a node stores all, some or none of the other members' catalog records.
+
+Every node stores all heads, statements and identities. Records are replicated by whole collection. A partial replica
+keeps the summaries of skipped collections, so its root still equals the signed root and it can serve proofs. See
+protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from enum import StrEnum
+from typing import Any
+
+from coopnode.protocol.catalog.trie import SubtreeSummary
+
+
+class ReplicaMode(StrEnum):
+    """How much of other members' catalogs a node stores."""
+
+    FULL = "full"
+    SCOPED = "scoped"
+    LIGHT = "light"
+
+
+CollectionFilter = Callable[[str, SubtreeSummary], bool]
+"""Decides from a collection's name and signed summary whether to replicate it."""
+
+
+def accept_all_collections(_collection: str, _summary: SubtreeSummary) -> bool:
+    """Replicate every collection."""
+    return True
+
+
+def parse_replica_mode(value: Any) -> ReplicaMode:
+    """Parse a peer's replica mode. A missing value means full and an unknown one means light.
+
+    Underestimating a peer only costs a request to another peer, while overestimating it causes failures.
+    """
+    if value is None:
+        return ReplicaMode.FULL
+    return ReplicaMode(value) if value in set(ReplicaMode) else ReplicaMode.LIGHT
+
+
+def get_skipped_collections(
+    state: Mapping[str, SubtreeSummary], collection_filter: CollectionFilter
+) -> dict[str, SubtreeSummary]:
+    """Return the collections of a signed state that the filter excludes."""
+    return {name: summary for name, summary in state.items() if not collection_filter(name, summary)}

@@ -1,0 +1,1 @@
+"""Keys, signatures, identities and encryption. See protocol/spec/encoding.md and identity.md."""

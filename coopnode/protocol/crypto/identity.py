@@ -1,0 +1,293 @@
+"""Member identities, defined by a log of key changes.
+
+The result depends only on the set of statements, not on their arrival order or time. The log can fork, for example
+after key theft or a restore. The successor signed by the higher-priority key wins. On a tie the identity is frozen
+until a finalized block resolves the fork.
+
+The pre-rotated key (committed to by hash in `next` and kept offline) has priority 0, followed by the rotation keys in
+order. See protocol/spec/identity.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from bisect import bisect_right
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import keys, signing
+from coopnode.protocol.crypto.signing import NO_COOP, SignedObject
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_ROTATION_KEYS, MAX_STATEMENT_BYTES
+
+IDENTITY_DOMAIN = "identity"
+MEMBER_ID_BYTES = 20
+
+_KEY = validation.binary(keys.PUBLIC_KEY_BYTES)
+_FIELDS: dict[str, validation.FieldValidator] = {
+    "v": validation.integer(1, 1),
+    "kind": validation.one_of(IDENTITY_DOMAIN),
+    "seq": validation.integer(0, 2**32),
+    "prev": validation.nullable(validation.binary(32)),
+    "rotation": validation.array(_KEY, 1, MAX_ROTATION_KEYS),
+    "key": _KEY,
+    "epoch": validation.integer(0, 2**48),
+    "next": validation.nullable(validation.binary(32)),
+    "by": _KEY,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class IdentityStatement:
+    """An entry of an identity log whose own signature has been verified."""
+
+    signed: SignedObject
+    statement_id: bytes
+    seq: int
+    prev: bytes | None
+    rotation: tuple[bytes, ...]
+    key: bytes
+    epoch: int
+    next_hash: bytes | None
+    signer_key: bytes
+
+    @property
+    def member_id(self) -> bytes:
+        """The 20-byte member ID, if this is the first statement of a log."""
+        return self.statement_id[:MEMBER_ID_BYTES]
+
+
+@dataclass(frozen=True, slots=True)
+class MemberIdentity:
+    """A resolved identity log, which determines the signing key for each epoch."""
+
+    member_id: bytes
+    log: tuple[IdentityStatement, ...]
+    is_frozen: bool
+    branches: tuple[IdentityStatement, ...] = field(default=(), compare=False)
+    """All known authorized statements, including those on losing forks."""
+    accepts_any_branch: bool = False
+    """See `with_any_branch`."""
+    recorded_epoch: int = 0
+    """Epoch of the recorded key. Earlier keys are excluded when any branch is accepted."""
+
+    @property
+    def current(self) -> IdentityStatement:
+        """The latest valid statement."""
+        return self.log[-1]
+
+    def get_key_for_epoch(self, epoch: int) -> bytes:
+        """Return the signing key for `epoch`. Raises ProtocolError (epoch_not_fenced)."""
+        index = bisect_right([statement.epoch for statement in self.log], epoch) - 1
+        if index < 0:
+            raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, f"the identity begins at epoch {self.log[0].epoch}")
+        return self.log[index].key
+
+    def with_any_branch(self) -> MemberIdentity:
+        """Return a copy that accepts keys from any fork, for data that a quorum has already finalized."""
+        return replace(self, accepts_any_branch=True)
+
+    def with_recorded_epoch(self, epoch: int) -> MemberIdentity:
+        """Return a copy whose recorded key starts at `epoch`."""
+        return replace(self, recorded_epoch=epoch)
+
+    def verify(self, signed: SignedObject, domain: str, coop_id: bytes, epoch: int) -> None:
+        """Verify that the member signed an object of `epoch`.
+
+        Raises ProtocolError (epoch_not_fenced; identity_frozen for an epoch after an unresolved fork; bad_signature,
+        also for a key from another epoch).
+        """
+        if self.accepts_any_branch:
+            self._verify_with_any_branch(signed, domain, coop_id, epoch)
+            return
+        if self.is_frozen and epoch > self.current.epoch:
+            raise ProtocolError(
+                RejectionReason.IDENTITY_FROZEN,
+                "two key changes of equal rank contradict each other; a vote must settle it",
+            )
+        signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))
+
+    def _verify_with_any_branch(self, signed: SignedObject, domain: str, coop_id: bytes, epoch: int) -> None:
+        """Accept any key from the recorded epoch up to `epoch`, since each may have been current for the signers."""
+        candidate_keys = {
+            statement.key
+            for statement in (*self.log, *self.branches)
+            if self.recorded_epoch <= statement.epoch <= epoch
+        }
+        *others, last = sorted(candidate_keys or {self.get_key_for_epoch(epoch)})
+        for key in others:
+            try:
+                signing.verify_object(signed, domain, coop_id, key)
+            except ProtocolError:
+                continue
+            return
+        signing.verify_object(signed, domain, coop_id, last)
+
+
+def encode_identity_body(
+    *,
+    seq: int,
+    prev: bytes | None,
+    rotation: Iterable[bytes],
+    key: bytes,
+    epoch: int,
+    next_hash: bytes | None,
+    signer_key: bytes,
+) -> bytes:
+    """Encode the body of an identity statement."""
+    return encode(
+        {
+            "v": 1,
+            "kind": IDENTITY_DOMAIN,
+            "seq": seq,
+            "prev": prev,
+            "rotation": list(rotation),
+            "key": key,
+            "epoch": epoch,
+            "next": next_hash,
+            "by": signer_key,
+        }
+    )
+
+
+def decode_identity_statement(data: bytes) -> IdentityStatement:
+    """Decode an identity statement and verify its signature with the key that it names.
+
+    Whether that key was authorized depends on the whole log; see `resolve_identity`.
+    """
+    signed = signing.parse_signed_object(data, MAX_STATEMENT_BYTES)
+    value: dict[str, Any] = decode(signed.body, MAX_STATEMENT_BYTES)
+    validation.check_version(value, "an identity statement")
+    validation.check_fields(value, _FIELDS)
+    for key in (*value["rotation"], value["key"]):
+        keys.check_point(key)
+    if (value["seq"] == 0) != (value["prev"] is None):
+        raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "only the first statement of an identity has no predecessor")
+    signing.verify_object(signed, IDENTITY_DOMAIN, NO_COOP, value["by"])
+    return IdentityStatement(
+        signed=signed,
+        statement_id=signed.object_id,
+        seq=value["seq"],
+        prev=value["prev"],
+        rotation=tuple(value["rotation"]),
+        key=value["key"],
+        epoch=value["epoch"],
+        next_hash=value["next"],
+        signer_key=value["by"],
+    )
+
+
+def get_signer_priority(statement: IdentityStatement, previous: IdentityStatement) -> int:
+    """Return the priority of the statement's signer as a successor of `previous`; 0 is the highest.
+
+    Raises ProtocolError (not_successor, epoch_not_fenced), or unsettled for a wrong sequence number or unauthorized
+    key, which a finalized block may still authorize.
+    """
+    if statement.prev != previous.statement_id:
+        raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the statement does not follow the one that it names")
+    if statement.epoch <= previous.epoch:
+        raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "a key change must begin a later epoch")
+    if statement.seq != previous.seq + 1:
+        raise ProtocolError(
+            RejectionReason.UNSETTLED, "the statement has not the next number, so it holds only if a vote says so"
+        )
+    if previous.next_hash is not None and hashlib.sha256(statement.signer_key).digest() == previous.next_hash:
+        return 0
+    if statement.signer_key in previous.rotation:
+        return 1 + previous.rotation.index(statement.signer_key)
+    raise ProtocolError(
+        RejectionReason.UNSETTLED, "the signing key has no right to change this identity, unless a vote gives it one"
+    )
+
+
+def check_first_statement(statement: IdentityStatement) -> None:
+    """Raise ProtocolError (not_successor) if the statement cannot start an identity log."""
+    if statement.seq != 0:
+        raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the identity log does not begin with its first statement")
+    if statement.signer_key not in statement.rotation:
+        raise ProtocolError(
+            RejectionReason.NOT_SUCCESSOR, "the first statement must be signed by one of its own rotation keys"
+        )
+
+
+def resolve_identity(
+    statements: Iterable[IdentityStatement], member_id: bytes | None = None, recorded_id: bytes | None = None
+) -> MemberIdentity:
+    """Resolve one member's identity statements, in any order, into an identity.
+
+    `member_id` selects the first statement; without it there must be only one. `recorded_id` is a statement recorded by
+    a finalized block, whose branch always wins. Statements with a missing predecessor are ignored. Raises ProtocolError
+    (not_successor) unless there is exactly one first statement.
+    """
+    by_id = {statement.statement_id: statement for statement in statements}
+    roots = [
+        candidate for candidate in by_id.values() if candidate.seq == 0 and member_id in (None, candidate.member_id)
+    ]
+    if len(roots) != 1:
+        raise ProtocolError(
+            RejectionReason.NOT_SUCCESSOR, "the first statement of the identity is missing, or there are several"
+        )
+    (first,) = roots
+    check_first_statement(first)
+    recorded_path = _get_ancestry(by_id, recorded_id)
+    branches = _collect_branches(by_id.values(), first, recorded_path)
+    log = [first]
+    while True:
+        successors = _rank_successors(by_id.values(), log[-1])
+        recorded = _get_recorded_successors(recorded_path, log[-1])
+        if recorded:
+            log.append(recorded[0])
+        elif not successors:
+            return MemberIdentity(first.member_id, tuple(log), False, branches)
+        elif len(successors) > 1 and successors[0][0] == successors[1][0]:
+            return MemberIdentity(first.member_id, tuple(log), True, branches)
+        else:
+            log.append(successors[0][1])
+
+
+def _rank_successors(
+    statements: Iterable[IdentityStatement], previous: IdentityStatement
+) -> list[tuple[int, IdentityStatement]]:
+    ranked = []
+    for statement in statements:
+        if statement.prev == previous.statement_id:
+            try:
+                ranked.append((get_signer_priority(statement, previous), statement))
+            except ProtocolError:
+                continue  # Ignore unauthorized successors.
+    return sorted(ranked, key=lambda entry: (entry[0], entry[1].statement_id))
+
+
+def _get_recorded_successors(path: Iterable[IdentityStatement], previous: IdentityStatement) -> list[IdentityStatement]:
+    """Return recorded successors regardless of signer and sequence number, which the block did not check."""
+    return [
+        statement for statement in path if statement.prev == previous.statement_id and statement.epoch > previous.epoch
+    ]
+
+
+def _collect_branches(
+    statements: Iterable[IdentityStatement], first: IdentityStatement, path: Iterable[IdentityStatement]
+) -> tuple[IdentityStatement, ...]:
+    """Return all statements that descend from `first` through authorized or recorded successors."""
+    reachable = {first.statement_id: first}
+    for previous in (queue := [first]):
+        for statement in (
+            *(statement for _, statement in _rank_successors(statements, previous)),
+            *_get_recorded_successors(path, previous),
+        ):
+            if statement.statement_id not in reachable:
+                reachable[statement.statement_id] = statement
+                queue.append(statement)
+    return tuple(reachable.values())
+
+
+def _get_ancestry(by_id: dict[bytes, IdentityStatement], recorded_id: bytes | None) -> list[IdentityStatement]:
+    """Return the known statements from `recorded_id` back to the first one."""
+    path: list[IdentityStatement] = []
+    while recorded_id is not None and recorded_id in by_id and len(path) < len(by_id):
+        path.append(by_id[recorded_id])
+        recorded_id = path[-1].prev
+    return path

@@ -1,0 +1,167 @@
+"""Canonical encoding: the strict MessagePack subset used for all signed data.
+
+Each value has exactly one encoding. `decode` enforces this by re-encoding and comparing, and never normalizes its
+input. See protocol/spec/encoding.md.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Callable
+from typing import Any
+
+import msgpack
+
+from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_CONTAINERS, MAX_DEPTH
+
+# Reused because each new Packer allocates 1 MB. This is thread-safe: it does not release the GIL while packing values
+# produced by `unpack`.
+_pack = msgpack.Packer(use_bin_type=True).pack
+
+# nil, bool, int, str, bin, array or map. Typed as Any because callers validate the shape field by field.
+Value = Any
+
+
+def encode(value: Value) -> bytes:
+    """Encode `value` canonically, with sorted map keys and the shortest integers and lengths.
+
+    Raises InternalError for floats, non-string keys and other unsupported types.
+    """
+    try:
+        return bytes(msgpack.packb(_sort_maps(value), use_bin_type=True))
+    except (TypeError, ValueError, OverflowError) as error:
+        raise InternalError(f"cannot encode: {error}") from error
+
+
+def decode(data: bytes, max_bytes: int, *, max_depth: int = MAX_DEPTH) -> Value:
+    """Decode exactly one canonically encoded value.
+
+    Raises ProtocolError (too_large, truncated, trailing, malformed, too_deep, forbidden_type, not_canonical).
+    """
+    if len(data) > max_bytes:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"{len(data)} bytes where at most {max_bytes} are allowed")
+    value = unpack(data)
+    check_types(value, max_depth)
+    if not is_shortest_encoding(value, data):
+        raise ProtocolError(RejectionReason.NOT_CANONICAL, "the bytes are not the shortest encoding of their value")
+    return value
+
+
+def is_shortest_encoding(value: Value, data: bytes) -> bool:
+    """Return whether re-encoding the unpacked `value` gives `data`. Does not check key order."""
+    return bool(_pack(value) == data)
+
+
+def unpack(data: bytes) -> Value:
+    """Decode one MessagePack value without checking canonicity. The caller must limit its size.
+
+    Containers are counted while decoding large inputs, because 2 MB can encode two million empty lists that take 140 MB
+    of memory.
+    """
+    # Decode timestamps as floats, which are rejected later. Timestamp objects are ten times slower to create.
+    hooks: dict[str, Any] = {} if len(data) <= MAX_CONTAINERS else _make_container_limit_hooks()
+    try:
+        return msgpack.unpackb(
+            data, raw=False, strict_map_key=False, use_list=True, ext_hook=_reject_extension, timestamp=1, **hooks
+        )
+    except msgpack.ExtraData as error:
+        raise ProtocolError(RejectionReason.TRAILING, "bytes follow the end of the value") from error
+    except msgpack.StackError as error:
+        raise ProtocolError(RejectionReason.TOO_DEEP, "values are nested too deeply") from error
+    except msgpack.FormatError as error:
+        raise ProtocolError(RejectionReason.MALFORMED, "the bytes are not MessagePack") from error
+    except UnicodeDecodeError as error:
+        raise ProtocolError(RejectionReason.MALFORMED, "a text is not UTF-8") from error
+    except TypeError as error:  # An array or map was used as a map key.
+        raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "a map key is not a text") from error
+    except ValueError as error:
+        if "incomplete" in str(error) or "exceeds" in str(error):
+            # "exceeds" means that a length field is larger than the remaining data.
+            raise ProtocolError(RejectionReason.TRUNCATED, "the bytes end in the middle of a value") from error
+        raise ProtocolError(RejectionReason.MALFORMED, f"the bytes are not MessagePack: {error}") from error
+
+
+def _make_container_limit_hooks() -> dict[str, Callable[[Value], Value]]:
+    """Return msgpack hooks that limit the number of lists and maps."""
+    remaining = MAX_CONTAINERS
+
+    def count(value: Value) -> Value:
+        nonlocal remaining
+        remaining -= 1
+        if remaining < 0:
+            raise ProtocolError(RejectionReason.TOO_LARGE, f"a value has at most {MAX_CONTAINERS} lists and maps")
+        return value
+
+    return {"list_hook": count, "object_hook": count}
+
+
+def _reject_extension(_code: int, _data: bytes) -> Value:
+    raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "extensions have no place in signed data")
+
+
+def check_types(value: Value, max_depth: int = MAX_DEPTH) -> None:
+    """Reject floats, extensions, non-string keys, unsorted maps and excessive nesting."""
+    value_type = type(value)
+    if value_type in _SCALARS:
+        return
+    if value_type is not list and value_type is not dict:
+        raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, f"{value_type.__name__} has no place in signed data")
+    if max_depth == 0:
+        raise ProtocolError(RejectionReason.TOO_DEEP, f"values are nested more than {MAX_DEPTH} deep")
+    if value_type is list:
+        for item in value:
+            if type(item) not in _SCALARS:
+                check_types(item, max_depth - 1)
+        return
+    previous = None
+    for key, item in value.items():
+        if type(key) is not str:
+            raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "a map key is not a text")
+        # Code point order equals UTF-8 byte order.
+        if previous is not None and key <= previous:
+            raise ProtocolError(RejectionReason.NOT_CANONICAL, "the keys of a map are not in order")
+        previous = key
+        if type(item) not in _SCALARS:
+            check_types(item, max_depth - 1)
+
+
+def deflate(raw: bytes) -> bytes:
+    """Compress with zlib at level 1, favoring speed over size."""
+    return zlib.compress(raw, 1)
+
+
+def inflate(packed: bytes, max_bytes: int) -> bytes:
+    """Decompress a zlib stream, stopping at `max_bytes` to guard against decompression bombs.
+
+    Raises ProtocolError (too_large, truncated, trailing, malformed).
+    """
+    inflater = zlib.decompressobj()
+    try:
+        raw = inflater.decompress(packed, max_bytes + 1)
+    except zlib.error as error:
+        raise ProtocolError(RejectionReason.MALFORMED, "the body is not a zlib stream") from error
+    if len(raw) > max_bytes:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"the body unpacks to more than {max_bytes} bytes")
+    if not inflater.eof:
+        raise ProtocolError(RejectionReason.TRUNCATED, "the zlib stream ends early")
+    if inflater.unused_data:
+        raise ProtocolError(RejectionReason.TRAILING, "bytes follow the end of the zlib stream")
+    return raw
+
+
+_SCALARS = frozenset({type(None), bool, int, str, bytes})
+
+
+def _sort_maps(value: Value) -> Value:
+    """Copy `value` with all maps sorted by key. Raises InternalError for unsupported types."""
+    value_type = type(value)
+    if value_type in _SCALARS:
+        return value
+    if value_type is dict:
+        if any(type(key) is not str for key in value):
+            raise InternalError("cannot encode: a map key is not a str")
+        return {key: _sort_maps(value[key]) for key in sorted(value)}
+    if value_type in (list, tuple):
+        return [_sort_maps(item) for item in value]
+    raise InternalError(f"cannot encode: {value_type.__name__} has no encoding")

@@ -1,0 +1,108 @@
+"""Protocol exceptions and rejection reasons.
+
+`InternalError` indicates a bug in our code. `ProtocolError` indicates that input violates a protocol rule. Its `reason`
+is the same code in the specification, test vectors, API errors and logs; its `detail` is human-readable.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+
+class RejectionReason(StrEnum):
+    """Machine-readable code for the rule that was violated."""
+
+    # Encoding
+    TOO_LARGE = "too_large"
+    TOO_DEEP = "too_deep"
+    TRUNCATED = "truncated"
+    TRAILING = "trailing"
+    MALFORMED = "malformed"
+    FORBIDDEN_TYPE = "forbidden_type"
+    NOT_CANONICAL = "not_canonical"
+    # Shape of decoded values
+    WRONG_SHAPE = "wrong_shape"
+    OUT_OF_RANGE = "out_of_range"
+    WRONG_VERSION = "wrong_version"
+    UNKNOWN_KIND = "unknown_kind"
+    # Keys and signatures
+    BAD_KEY = "bad_key"
+    BAD_SIGNATURE = "bad_signature"
+    WRONG_COOP = "wrong_coop"
+    # Identity
+    UNKNOWN_AUTHOR = "unknown_author"
+    NOT_SUCCESSOR = "not_successor"
+    EPOCH_NOT_FENCED = "epoch_not_fenced"
+    IDENTITY_FROZEN = "identity_frozen"
+    UNSETTLED = "unsettled"
+    # Statements
+    NOT_MEMBER = "not_member"
+    SUPERSEDED = "superseded"
+    QUOTA = "quota"
+    # Records
+    RECORD_KEY = "record_key"
+    RECORD_VALUE = "record_value"
+    # Trie, chunks and proofs
+    CHUNK_MISMATCH = "chunk_mismatch"
+    OPS_MISMATCH = "ops_mismatch"
+    ROOT_MISMATCH = "root_mismatch"
+    PROOF_MISMATCH = "proof_mismatch"
+    # Heads
+    STALE = "stale"
+    FUTURE = "future"
+    EQUIVOCATION = "equivocation"
+    # Sessions
+    OUT_OF_TURN = "out_of_turn"
+    UNASKED = "unasked"
+    TOO_MANY = "too_many"
+    TIMED_OUT = "timed_out"
+    SAME_NODE = "same_node"
+    FORGED = "forged"
+    # Blocks and membership
+    WRONG_PARENT = "wrong_parent"
+    WRONG_SLOT = "wrong_slot"
+    WRONG_SECRETARY = "wrong_secretary"
+    WRONG_STATE = "wrong_state"
+    WRONG_TIME = "wrong_time"
+    BAD_ACT = "bad_act"
+    NOT_ENOUGH_FINALS = "not_enough_finals"
+    INVITATION_VOID = "invitation_void"
+    CRITERIA_UNMET = "criteria_unmet"
+    UNKNOWN_CRITERION = "unknown_criterion"
+    # Polls
+    UNKNOWN_PROPOSAL = "unknown_proposal"
+    NOT_ENTITLED = "not_entitled"
+    WRONG_CHOICE = "wrong_choice"
+    WRONG_METHOD = "wrong_method"
+    UNKNOWN_EFFECT = "unknown_effect"
+    POLL_CLOSED = "poll_closed"
+    BEING_COUNTED = "being_counted"
+    WRONG_COUNT = "wrong_count"
+    # Direct messages
+    NOT_OPENED = "not_opened"
+    NOT_FOR_US = "not_for_us"
+    NOT_A_PARTY = "not_a_party"
+    # Orders
+    UNKNOWN_STEP = "unknown_step"
+    WRONG_TURN = "wrong_turn"
+    WRONG_QUOTE = "wrong_quote"
+    WRONG_SUM = "wrong_sum"
+    TOO_MUCH = "too_much"
+    # Goal rooms
+    CIRCULAR = "circular"
+
+
+class InternalError(Exception):
+    """A precondition of our own code was violated. This is a bug and should not be handled."""
+
+
+class ProtocolError(Exception):
+    """Input violates a protocol rule. `str()` returns a human-readable message."""
+
+    def __init__(self, reason: RejectionReason, detail: str) -> None:
+        super().__init__(detail)
+        self.reason = reason
+        self.detail = detail
+
+    def __str__(self) -> str:
+        return f"{self.detail} ({self.reason.value})"

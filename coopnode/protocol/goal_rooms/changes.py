@@ -1,0 +1,326 @@
+"""Schemas and validation for goal room changes and items.
+
+The reducer defines what a change does. Each field of an item is written independently, so concurrent edits conflict
+only on the same field. See protocol/spec/goal-rooms.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import records
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    MAX_KEY_BYTES,
+    MAX_MEASURES,
+    MAX_NAME_BYTES,
+    MAX_PRICE_MINOR,
+    MAX_ROOM_ITEM_FIELDS,
+    MAX_SET_ITEMS,
+    MAX_SKU_BYTES,
+    MAX_TESTIMONIAL_BYTES,
+    MAX_TEXT_BYTES,
+)
+from coopnode.protocol.messaging.messages import PARTY_ID_BYTES
+
+ITEM_KEY_BYTES = 8
+MAX_NOTICE_DAYS = 366
+_MAX_DIGITS = 15
+
+
+class ChangeKind(StrEnum):
+    """The type of a change to a goal room."""
+
+    CREATE = "begin"
+    INVITE = "invite"
+    REMOVE = "remove"
+    LEAVE = "leave"
+    CHAT = "say"
+    PUT = "put"
+    PROPOSE = "propose"
+    AGREE = "agree"
+    DECLINE = "decline"
+    CLOSE = "close"
+    NEXT_GOAL = "go_on"
+    TESTIMONIAL = "vouch"
+    NEW_KEY = "new_key"
+
+
+class RoomRole(StrEnum):
+    """A participant's role. The room's creator is its only buyer."""
+
+    BUYER = "buyer"
+    SELLER = "seller"
+    EXPERT = "expert"
+    PARTNER = "partner"
+
+
+class RoomHistoryAccess(StrEnum):
+    """How much earlier history a new participant may read."""
+
+    ALL = "all"
+    NO_CHAT = "no_talk"
+
+
+class GoalResult(StrEnum):
+    """How far a goal was reached."""
+
+    REACHED = "reached"
+    PARTLY = "partly"
+    NOT_REACHED = "not_reached"
+
+
+def check_decimal(value: Any, name: str) -> None:
+    """Validate a decimal string: up to 15 digits, with an optional point and minus sign."""
+    validation.text(1, _MAX_DIGITS + 2)(value, name)
+    integer_part, point, fraction = value.removeprefix("-").partition(".")
+    digits = integer_part + fraction
+    if not (
+        integer_part
+        and digits.isascii()
+        and digits.isdigit()
+        and len(digits) <= _MAX_DIGITS
+        and bool(point) == bool(fraction)
+    ):
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' must be a number such as 12.5")
+
+
+_KEY = validation.binary(ITEM_KEY_BYTES)
+_PARTY = validation.binary(PARTY_ID_BYTES)
+_ENTRY = validation.binary(32)
+_MS = validation.integer(0, 2**53)
+_LINE = validation.text(1, 500)
+_NAME = validation.text(1, MAX_NAME_BYTES)
+_TEXT = validation.text(0, MAX_TEXT_BYTES, multiline=True)
+_NONEMPTY_TEXT = validation.text(1, MAX_TEXT_BYTES, multiline=True)
+_REASON = validation.text(0, 2_000, multiline=True)
+_NONEMPTY_REASON = validation.text(1, 2_000, multiline=True)
+_AMOUNT = validation.integer(0, MAX_PRICE_MINOR)
+_DUE = validation.nullable(_MS)
+_ASSIGNEE = validation.nullable(_PARTY)
+
+_METRIC_REQUIRED: dict[str, validation.FieldValidator] = {"name": _NAME, "to": check_decimal}
+_METRIC_OPTIONAL: dict[str, validation.FieldValidator] = {
+    "unit": validation.text(1, 40),
+    "from": check_decimal,
+    "by_ms": _MS,
+    "how": validation.text(1, 500),
+}
+
+
+def _check_metrics(value: Any, name: str) -> None:
+    validation.array(
+        lambda metric, _: validation.check_fields(metric, _METRIC_REQUIRED, _METRIC_OPTIONAL), 0, MAX_MEASURES
+    )(value, name)
+    if len({metric["name"] for metric in value}) < len(value):
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must name each measure once")
+
+
+def _check_terms(value: Any, name: str) -> None:
+    validation.check_fields(
+        value,
+        {"goal": _NONEMPTY_TEXT, "measures": _check_metrics},
+        {"problem": _TEXT, "constraints": _TEXT, "budget_minor": _AMOUNT, "currency": records.validate_currency},
+    )
+    if ("budget_minor" in value) != ("currency" in value):
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}': 'budget_minor' and 'currency' go together")
+
+
+_FIELDS: dict[ChangeKind, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]] = {
+    ChangeKind.CREATE: (
+        {"title": _LINE, "name": _NAME},
+        # Key of the buyer's published `wanted` record (RFQ).
+        {"wanted": validation.text(1, MAX_KEY_BYTES)},
+    ),
+    ChangeKind.INVITE: (
+        {
+            "who": _PARTY,
+            "name": _NAME,
+            "role": validation.one_of(RoomRole.SELLER, RoomRole.EXPERT, RoomRole.PARTNER),
+            "past": validation.one_of(*RoomHistoryAccess),
+        },
+        {},
+    ),
+    ChangeKind.REMOVE: ({"who": _PARTY, "why": _REASON}, {}),
+    ChangeKind.LEAVE: ({"why": _REASON}, {}),
+    ChangeKind.CHAT: ({"text": _NONEMPTY_TEXT}, {"about": _KEY}),
+    ChangeKind.PUT: (
+        {"what": validation.text(1, 32), "key": _KEY},
+        {
+            "set": lambda value, _: validation.check_fields(value, {}, allow_extra=True),
+            "add": lambda value, _: validation.check_fields(value, {}, allow_extra=True),
+            "drop": lambda value, _: validation.check_fields(value, {}, allow_extra=True),
+        },
+    ),
+    ChangeKind.PROPOSE: ({"terms": _check_terms}, {"why": _REASON}),
+    ChangeKind.AGREE: ({"proposal": _ENTRY}, {}),
+    ChangeKind.DECLINE: ({"proposal": _ENTRY, "why": _NONEMPTY_REASON}, {}),
+    ChangeKind.CLOSE: ({"result": validation.one_of(*GoalResult), "why": _NONEMPTY_REASON}, {}),
+    ChangeKind.NEXT_GOAL: ({"title": _LINE}, {}),
+    ChangeKind.NEW_KEY: ({}, {}),
+    ChangeKind.TESTIMONIAL: ({"who": _PARTY, "reference": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
+}
+
+CHAT_KINDS = frozenset({ChangeKind.CHAT})
+"""Change kinds that only add to the chat."""
+
+
+# Items
+
+
+@dataclass(frozen=True, slots=True)
+class RoomItemSchema:
+    """The fields allowed for one kind of item."""
+
+    required_field: str
+    """The field that the change creating the item must set."""
+    fields: Mapping[str, validation.FieldValidator]
+    lists: Mapping[str, validation.FieldValidator] = field(default_factory=dict)
+    """Set-valued fields, whose values are added and removed individually."""
+    rows: validation.FieldValidator | None = None
+    """Validator for table rows, if the kind has any. A row is a field named "= " plus the row name."""
+
+
+ROW_PREFIX = "= "
+DEPENDENCIES_FIELD = "after"
+"""The list of a task's prerequisites. No other kind has a list of this name."""
+DELETED_FIELD = "gone"
+"""Tombstone field of every item: true hides the item but keeps its history."""
+
+SCENARIO, TASK, PROMISE, READING = "scenario", "task", "promise", "reading"
+ISSUE, ORDER, HOURS, OFFER = "issue", "order", "hours", "offer"
+RENEWAL = "renewal"
+
+ITEM_SCHEMAS: dict[str, RoomItemSchema] = {
+    SCENARIO: RoomItemSchema(
+        "name",
+        {"name": _NAME, "text": _TEXT, "chosen": validation.boolean, "why": _REASON},
+        rows=validation.text(0, 300),
+    ),
+    TASK: RoomItemSchema(
+        "title",
+        {
+            "title": _LINE,
+            "text": _TEXT,
+            "who": _ASSIGNEE,
+            "due_ms": _DUE,
+            "state": validation.one_of("open", "doing", "done", "dropped"),
+            "milestone": validation.boolean,
+            # Shopping list lines for what the task requires.
+            "needs": _TEXT,
+        },
+        {DEPENDENCIES_FIELD: _KEY, "evidence": _LINE},
+    ),
+    PROMISE: RoomItemSchema(
+        "text",
+        {
+            "text": _NONEMPTY_TEXT,
+            "who": _ASSIGNEE,
+            "due_ms": _DUE,
+            "taken": validation.one_of("yes", "no"),
+            "why": _REASON,
+        },
+    ),
+    READING: RoomItemSchema("value", {"measure": _NAME, "value": check_decimal, "on_ms": _MS, "text": _TEXT}),
+    ISSUE: RoomItemSchema(
+        "text",
+        {
+            "text": _NONEMPTY_TEXT,
+            "who": _ASSIGNEE,
+            "due_ms": _DUE,
+            "state": validation.one_of("open", "solved"),
+            "answer": _TEXT,
+        },
+    ),
+    ORDER: RoomItemSchema(
+        "title",
+        {
+            "title": _LINE,
+            "member": validation.binary(MEMBER_ID_BYTES),
+            "number": validation.text(0, 64),
+            "thread": validation.binary(16),
+            "status": validation.text(1, 32),
+            "total_minor": _AMOUNT,
+            "currency": records.validate_currency,
+            "task": validation.nullable(_KEY),
+        },
+    ),
+    HOURS: RoomItemSchema(
+        "minutes",
+        {"minutes": validation.integer(1, 60 * 24 * 31), "who": _PARTY, "on_ms": _MS, "text": _TEXT},
+    ),
+    OFFER: RoomItemSchema(
+        "text",
+        {"text": _NONEMPTY_TEXT, "price": validation.text(0, 100), "until_ms": _DUE},
+        {
+            "goods": validation.tuple_of(
+                ("member", validation.binary(MEMBER_ID_BYTES)), ("sku", validation.text(1, MAX_SKU_BYTES))
+            )
+        },
+    ),
+    RENEWAL: RoomItemSchema(
+        "title",
+        {
+            "title": _LINE,
+            "text": _TEXT,
+            "who": _ASSIGNEE,
+            "ends_ms": _MS,
+            "days": validation.integer(0, MAX_NOTICE_DAYS),
+            "answer": validation.one_of("renew", "next", "end"),
+            # The expiry date that the answer applies to. A new date needs a new answer.
+            "for_ms": _MS,
+            "why": _REASON,
+        },
+    ),
+}
+
+
+def validate_change(change: Mapping[str, Any]) -> ChangeKind:
+    """Validate a change and return its kind.
+
+    Raises ProtocolError: wrong_shape, out_of_range, or unknown_step for kinds from a later version.
+    """
+    raw_kind = change.get("do")
+    if type(raw_kind) is not str:
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'do' must be a text")
+    if raw_kind not in set(ChangeKind):
+        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "such a change is not known here")
+    kind = ChangeKind(raw_kind)
+    required, optional = _FIELDS[kind]
+    validation.check_fields({name: value for name, value in change.items() if name != "do"}, required, optional)
+    if kind is ChangeKind.PUT:
+        _check_put(change)
+    return kind
+
+
+def is_chat_only(changes: list[dict[str, Any]]) -> bool:
+    """Return whether all changes are chat messages."""
+    return all(change.get("do") in CHAT_KINDS for change in changes)
+
+
+def _check_put(change: Mapping[str, Any]) -> None:
+    """Validate an item change against the schema of its kind."""
+    schema = ITEM_SCHEMAS.get(change["what"])
+    if schema is None:
+        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "such things are not known here")
+    fields = change.get("set", {})
+    if len(fields) > MAX_ROOM_ITEM_FIELDS:
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"a thing has at most {MAX_ROOM_ITEM_FIELDS} fields")
+    for name, value in fields.items():
+        check = validation.boolean if name == DELETED_FIELD else schema.fields.get(name)
+        if check is None and schema.rows is not None and name.startswith(ROW_PREFIX):
+            _NAME(name.removeprefix(ROW_PREFIX), "row")
+            check = schema.rows
+        if check is None:
+            raise ProtocolError(RejectionReason.WRONG_SHAPE, f"{name[:40]!a} is not a field here")
+        check(value, name)
+    for operation in ("add", "drop"):
+        for name, values in change.get(operation, {}).items():
+            if name not in schema.lists:
+                raise ProtocolError(RejectionReason.WRONG_SHAPE, f"{name[:40]!a} is not a list here")
+            validation.array(schema.lists[name], 1, MAX_SET_ITEMS)(values, name)

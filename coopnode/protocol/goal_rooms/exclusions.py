@@ -1,0 +1,157 @@
+"""Exclusion of entries written by non-participants or with a replaced key.
+
+A departed participant or the thief of an old key could keep writing on old parents, as if unaware of the change. A
+departure or key rotation therefore also excludes the entries concurrent with it. These events are indexed as bitmasks
+before any entry is checked, because one member can write thousands. See protocol/spec/goal-rooms.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.goal_rooms import changes
+from coopnode.protocol.goal_rooms.causal_order import CausalOrder
+from coopnode.protocol.goal_rooms.changes import ChangeKind
+from coopnode.protocol.goal_rooms.entry import RoomEntry
+from coopnode.protocol.goal_rooms.models import GoalRoom, RoomChange
+from coopnode.protocol.messaging.messages import get_party_member_id
+
+
+class EntryExclusions:
+    """Index of departures and key rotations, used to check a suffix of the causal order."""
+
+    def __init__(self, room: GoalRoom, causal_order: CausalOrder, entries: Sequence[RoomEntry]) -> None:
+        """Prepare to check *entries*, which are the whole order or a suffix of it."""
+        self._room = room
+        self._causal_order = causal_order
+        self._first = len(causal_order.order) - len(entries)
+        self._entries = entries
+        self._descendants: list[int] | None = None
+
+    def index_events(self, payloads: Mapping[bytes, Any]) -> bool:
+        """Index departures and key rotations, and return whether each had seen all earlier entries.
+
+        If not, they may exclude entries before this suffix, and the room must be rebuilt.
+        """
+        is_sequential = self._index_keys(payloads)
+        departures = [entry for entry in self._entries if self._index_departures(entry, payloads[entry.entry_id])]
+        return is_sequential and all(self._causal_order.has_seen_all(entry.entry_id) for entry in departures)
+
+    def _index_keys(self, payloads: Mapping[bytes, Any]) -> bool:
+        """Index key uses and rotations. The return value is as for `index_events`."""
+        room, is_sequential, rotations = self._room, True, dict[bytes, dict[int, int]]()
+        for entry in self._entries:
+            key_number = entry.key_number
+            if not key_number:
+                continue
+            member_id, bit = get_party_member_id(entry.author), self._causal_order.get_bit(entry.entry_id)
+            uses = room.key_uses.setdefault(member_id, {})
+            uses[key_number] = uses.get(key_number, 0) | bit
+            if any(_is_valid_change(ChangeKind.NEW_KEY, change) for change in _get_changes(payloads[entry.entry_id])):
+                is_repeat = bool(
+                    room.key_rotations.get(member_id, {}).get(key_number)
+                )  # A repeated announcement may have seen more.
+                is_sequential = is_sequential and not is_repeat and self._causal_order.has_seen_all(entry.entry_id)
+                masks = rotations.setdefault(member_id, {})
+                masks[key_number] = masks.get(key_number, 0) | bit
+        for member_id, masks in rotations.items():
+            recorded = room.key_rotations.setdefault(member_id, {})
+            for key_number in sorted(masks, reverse=True):  # Newest first: a thief can announce a stolen key too.
+                recorded[key_number] = recorded.get(key_number, 0) | self._filter_excluded(
+                    member_id, key_number, masks[key_number]
+                )
+        return is_sequential
+
+    def _index_departures(self, entry: RoomEntry, payload: Any) -> bool:
+        """Index an entry's departures and return whether it has any. Entries with a replaced key have none."""
+        buyer, departures = self._room.buyer, self._room.departures
+        departed = {_get_departing_party(entry.author, buyer, change) for change in _get_changes(payload)} - {buyer}
+        if not departed or self._find_key_error(entry) is not None:
+            return False
+        for party in departed:
+            departures[party] = departures.get(party, 0) | self._causal_order.get_bit(entry.entry_id)
+        return True
+
+    def _filter_excluded(self, member_id: bytes, key_number: int, mask: int) -> int:
+        """Clear from the bitmask the entries that a later key of the member excludes."""
+        remaining = 0
+        while mask:
+            position = mask.bit_length() - 1
+            mask ^= 1 << position
+            remaining |= 0 if self._is_excluded(member_id, key_number, position) else 1 << position
+        return remaining
+
+    def _is_excluded(self, member_id: bytes, key_number: int, position: int) -> bool:
+        """Return whether a later key was announced only by entries that had not seen this position."""
+        rotations = self._room.key_rotations.get(member_id, {})
+        return any(
+            later > key_number and mask and not mask & self._get_descendants(position)
+            for later, mask in rotations.items()
+        )
+
+    def _get_descendants(self, position: int) -> int:
+        """Return the descendant bitmask of a position in the checked suffix."""
+        if self._descendants is None:
+            self._descendants = self._causal_order.compute_descendants(self._first)
+        return self._descendants[position - self._first]
+
+    def check_key(self, entry: RoomEntry) -> None:
+        """Reject an entry signed with a key that its member has replaced."""
+        error = self._find_key_error(entry)
+        if error is not None:
+            raise error
+
+    def _find_key_error(self, entry: RoomEntry) -> ProtocolError | None:
+        member_id, key_number = get_party_member_id(entry.author), entry.key_number
+        uses = self._room.key_uses.get(member_id, {})
+        if any(
+            later > key_number and self._causal_order.has_seen_any(entry.entry_id, mask) for later, mask in uses.items()
+        ):
+            return ProtocolError(RejectionReason.SUPERSEDED, "its author had changed its key before")
+        if self._is_excluded(member_id, key_number, self._causal_order.get_bit(entry.entry_id).bit_length() - 1):
+            return ProtocolError(RejectionReason.SUPERSEDED, "it is signed with a key that its author has replaced")
+        return None
+
+    def check_author(self, entry: RoomEntry) -> None:
+        """Reject an entry whose author was not in the room.
+
+        Entries concurrent with the author's departure are also rejected, unless they follow a new invitation.
+        """
+        if not entry.parents:
+            return
+        participant, causal_order = self._room.participants.get(entry.author), self._causal_order
+        if participant is None or not causal_order.has_seen(entry.entry_id, participant.join_entry_id):
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "its author is not in this room")
+        if participant.leave_entry_id is not None and causal_order.has_seen(entry.entry_id, participant.leave_entry_id):
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "its author has left this room")
+        departures = causal_order.filter_unseen(
+            participant.join_entry_id,
+            causal_order.filter_unseen(entry.entry_id, self._room.departures.get(entry.author, 0)),
+        )
+        if departures and departures & ~self._get_descendants(causal_order.get_bit(entry.entry_id).bit_length() - 1):
+            raise ProtocolError(
+                RejectionReason.NOT_A_PARTY, "its author had gone from this room before anybody had seen this"
+            )
+
+
+def _get_changes(payload: Any) -> Sequence[RoomChange]:
+    """Return an entry's changes, or none if its payload is withheld or invalid."""
+    return payload if type(payload) is list else ()
+
+
+def _get_departing_party(author: bytes, buyer: bytes, change: RoomChange) -> bytes:
+    """Return the party that a change removes, or the buyer (who cannot leave) if there is none."""
+    if _is_valid_change(ChangeKind.REMOVE, change) and author == buyer:
+        party: bytes = change["who"]
+        return party
+    return author if _is_valid_change(ChangeKind.LEAVE, change) else buyer
+
+
+def _is_valid_change(kind: ChangeKind, change: RoomChange) -> bool:
+    """Return whether a change is well-formed and of the given kind."""
+    try:
+        return change.get("do") == kind and changes.validate_change(change) is kind
+    except ProtocolError:
+        return False

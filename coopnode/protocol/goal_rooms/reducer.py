@@ -1,0 +1,445 @@
+"""Reducer that builds a goal room's state from its entries.
+
+It is pure, so replicas with the same entries converge. An invalid change does not raise; it stays in the history with
+its rejection reason. See protocol/spec/goal-rooms.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.goal_rooms import changes, entry
+from coopnode.protocol.goal_rooms.causal_order import CausalOrder
+from coopnode.protocol.goal_rooms.changes import (
+    DEPENDENCIES_FIELD,
+    ITEM_SCHEMAS,
+    PROMISE,
+    RENEWAL,
+    SCENARIO,
+    ChangeKind,
+    GoalResult,
+    RoomHistoryAccess,
+    RoomRole,
+)
+from coopnode.protocol.goal_rooms.entry import RoomEntry
+from coopnode.protocol.goal_rooms.exclusions import EntryExclusions
+from coopnode.protocol.goal_rooms.models import (
+    FieldRegister,
+    FieldWrite,
+    GoalOutcome,
+    GoalProposal,
+    GoalRoom,
+    RoomChange,
+    RoomChatMessage,
+    RoomHistoryRecord,
+    RoomItem,
+    RoomParticipant,
+)
+from coopnode.protocol.limits import (
+    MAX_DEPENDENCIES_PER_MEMBER,
+    MAX_ROOM_ITEM_FIELDS,
+    MAX_ROOM_ITEMS_PER_MEMBER,
+    MAX_ROOM_PARTICIPANTS,
+    MAX_ROOM_TOTAL_PARTICIPANTS,
+    MAX_SET_ITEMS,
+)
+from coopnode.protocol.messaging.messages import get_party_member_id
+
+MAX_CONFLICTS = 8
+"""Maximum number of conflicting writes kept per field."""
+
+
+@dataclass(frozen=True, slots=True)
+class _ReducerStep:
+    """The room state so far and the entry being applied."""
+
+    room: GoalRoom
+    causal_order: CausalOrder
+    entry: RoomEntry
+    prerequisites: set[bytes]
+    """Tasks that are or were a prerequisite. Only these need a cycle check."""
+
+    @property
+    def author(self) -> bytes:
+        return self.entry.author
+
+    @property
+    def member_id(self) -> bytes:
+        return get_party_member_id(self.entry.author)
+
+    def make_write(self, value: Any) -> FieldWrite:
+        return FieldWrite(value, self.entry.author, self.entry.at_ms, self.entry.entry_id)
+
+    def has_seen(self, earlier: bytes) -> bool:
+        return self.causal_order.has_seen(self.entry.entry_id, earlier)
+
+    def require_buyer(self, action: str) -> None:
+        if self.author != self.room.buyer:
+            raise ProtocolError(RejectionReason.NOT_ENTITLED, f"only the buyer can {action}")
+
+
+def reduce_room(causal_order: CausalOrder, payloads: Mapping[bytes, bytes]) -> GoalRoom | None:
+    """Build the room state from entries and their *payloads* by ID. Return None without the root entry.
+
+    A missing payload is withheld chat. Invalid changes are recorded in the history, not raised.
+    """
+    if not causal_order.order:
+        return None
+    first = causal_order.order[0]
+    room = GoalRoom(first.room_id, first.author, "", first.at_ms)
+    decoded = {
+        room_entry.entry_id: _decode_changes(room_entry, payloads.get(room_entry.entry_id))
+        for room_entry in causal_order.order
+    }
+    exclusions = EntryExclusions(room, causal_order, causal_order.order)
+    exclusions.index_events(decoded)
+    _apply_entries(room, causal_order, causal_order.order, decoded, exclusions)
+    return room
+
+
+def reduce_incrementally(
+    previous: GoalRoom, causal_order: CausalOrder, payloads: Mapping[bytes, bytes], new: Sequence[RoomEntry]
+) -> GoalRoom | None:
+    """Apply *new* entries, which come last in the order, to a copy of the previous state.
+
+    The result equals that of `reduce_room`. Return None if a departure or key rotation that had not seen all entries
+    could invalidate earlier ones.
+    """
+    decoded = {
+        room_entry.entry_id: _decode_changes(room_entry, payloads.get(room_entry.entry_id)) for room_entry in new
+    }
+    new_changes = [change for payload in decoded.values() if type(payload) is list for change in payload]
+    room = previous.copy({change["key"] for change in new_changes if type(change.get("key")) is bytes})
+    exclusions = EntryExclusions(room, causal_order, new)
+    if not exclusions.index_events(decoded):
+        return None
+    _apply_entries(room, causal_order, new, decoded, exclusions)
+    return room
+
+
+def _apply_entries(
+    room: GoalRoom,
+    causal_order: CausalOrder,
+    entries: Sequence[RoomEntry],
+    decoded: Mapping[bytes, Any],
+    exclusions: EntryExclusions,
+) -> None:
+    """Apply entries in order."""
+    prerequisites = {key for item in room.items.values() for key in item.lists.get(DEPENDENCIES_FIELD, ())}
+    for room_entry in entries:
+        step, payload = _ReducerStep(room, causal_order, room_entry, prerequisites), decoded[room_entry.entry_id]
+        try:
+            exclusions.check_key(room_entry)
+            if isinstance(payload, ProtocolError):
+                raise payload
+            exclusions.check_author(room_entry)
+        except ProtocolError as error:
+            room.history.append(RoomHistoryRecord(room_entry, None, error.reason, error.detail))
+            continue
+        if payload is None:
+            room.history.append(RoomHistoryRecord(room_entry, None))
+            continue
+        for change in payload:
+            try:
+                kind = changes.validate_change(change)
+                _CHANGE_HANDLERS[kind](step, change)
+                room.history.append(RoomHistoryRecord(room_entry, change))
+            except ProtocolError as error:
+                room.history.append(RoomHistoryRecord(room_entry, change, error.reason, error.detail))
+                continue
+            if kind in _ADOPTION_TRIGGERS:
+                _adopt_if_signed(room)
+
+
+def _decode_changes(room_entry: RoomEntry, payload: bytes | None) -> list[dict[str, Any]] | ProtocolError | None:
+    """Return an entry's changes, the error that invalidates them, or None if the payload is withheld."""
+    if payload is None:
+        return None
+    try:
+        decoded = entry.decode_payload(room_entry, payload)
+    except ProtocolError as error:
+        return error
+    if room_entry.is_chat and not changes.is_chat_only(decoded):
+        return ProtocolError(RejectionReason.WRONG_SHAPE, "it is no talk, and says that it is")
+    return decoded
+
+
+# Change handlers
+
+
+def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
+    room = step.room
+    if step.entry.parents or room.participants:
+        raise ProtocolError(RejectionReason.WRONG_TURN, "a room begins once")
+    room.title, room.rfq_key = change["title"], change.get("wanted", "")
+    room.participants[step.author] = RoomParticipant(
+        step.author, change["name"], RoomRole.BUYER, RoomHistoryAccess.ALL, step.entry.entry_id
+    )
+
+
+def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
+    step.require_buyer("invite")
+    room, party = step.room, change["who"]
+    if room.get_active_participant(party) is not None:
+        raise ProtocolError(RejectionReason.WRONG_TURN, "whoever is invited is here already")
+    if party not in room.participants and len(room.participants) >= MAX_ROOM_TOTAL_PARTICIPANTS:
+        raise ProtocolError(
+            RejectionReason.TOO_MUCH, f"{MAX_ROOM_TOTAL_PARTICIPANTS} people have been in this room: begin a new one"
+        )
+    if sum(participant.is_active for participant in room.participants.values()) >= MAX_ROOM_PARTICIPANTS:
+        raise ProtocolError(RejectionReason.TOO_MUCH, f"a room has at most {MAX_ROOM_PARTICIPANTS} people")
+    room.participants[party] = RoomParticipant(
+        party, change["name"], RoomRole(change["role"]), RoomHistoryAccess(change["past"]), step.entry.entry_id
+    )
+
+
+def _apply_remove(step: _ReducerStep, change: RoomChange) -> None:
+    step.require_buyer("remove others")
+    _end_participation(step, change["who"], change["why"])
+
+
+def _apply_leave(step: _ReducerStep, change: RoomChange) -> None:
+    _end_participation(step, step.author, change["why"])
+
+
+def _end_participation(step: _ReducerStep, party: bytes, reason: str) -> None:
+    participant = step.room.get_active_participant(party)
+    if participant is None or party == step.room.buyer:
+        raise ProtocolError(RejectionReason.WRONG_TURN, "only others than the buyer, who are here, can leave")
+    step.room.participants[party] = replace(participant, leave_entry_id=step.entry.entry_id, leave_reason=reason)
+
+
+def _apply_chat(step: _ReducerStep, change: RoomChange) -> None:
+    room_entry = step.entry
+    step.room.chat.append(
+        RoomChatMessage(change["text"], room_entry.author, room_entry.at_ms, room_entry.entry_id, change.get("about"))
+    )
+
+
+def _apply_propose(step: _ReducerStep, change: RoomChange) -> None:
+    _check_open(step)
+    room_entry, room = step.entry, step.room
+    if room_entry.entry_id in room.proposals:
+        raise ProtocolError(RejectionReason.TOO_MUCH, "an entry makes one proposal")
+    room.proposals[room_entry.entry_id] = GoalProposal(
+        room_entry.entry_id, room_entry.author, room_entry.at_ms, change["terms"], change.get("why", "")
+    )
+    if room_entry.author in room.signers:  # Experts and partners can propose but do not sign.
+        _sign_proposal(step, room.proposals[room_entry.entry_id])
+
+
+def _apply_agree(step: _ReducerStep, change: RoomChange) -> None:
+    _check_open(step)
+    proposal = step.room.proposals.get(change["proposal"])
+    if proposal is None or not step.has_seen(change["proposal"]):
+        raise ProtocolError(RejectionReason.WRONG_QUOTE, "there is no such proposal")
+    if step.author not in step.room.signers:
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "goal and measures are signed by the buyer and the sellers")
+    _sign_proposal(step, proposal)
+
+
+def _sign_proposal(step: _ReducerStep, proposal: GoalProposal) -> None:
+    """Sign a proposal, withdrawing the author's previous signature unless that proposal was adopted."""
+    previous = step.room.proposals.get(step.room.last_signed.get(step.author, b""))
+    if previous is not None and not previous.is_adopted:
+        previous.agreed.pop(step.author, None)
+    proposal.declined.pop(step.author, None)
+    proposal.agreed.setdefault(step.author, step.entry.at_ms)
+    step.room.last_signed[step.author] = proposal.proposal_id
+
+
+def _apply_decline(step: _ReducerStep, change: RoomChange) -> None:
+    proposal = step.room.proposals.get(change["proposal"])
+    if proposal is None or not step.has_seen(change["proposal"]):
+        raise ProtocolError(RejectionReason.WRONG_QUOTE, "there is no such proposal")
+    if proposal.is_adopted:
+        raise ProtocolError(RejectionReason.WRONG_TURN, "all have signed it: propose something else")
+    proposal.agreed.pop(step.author, None)
+    proposal.declined[step.author] = change["why"]
+
+
+def _adopt_if_signed(room: GoalRoom) -> None:
+    """Adopt the proposal that the buyer signed last, if all required signers have signed it."""
+    proposal = room.proposals.get(room.last_signed.get(room.buyer, b""))
+    if proposal is not None and not proposal.is_adopted and all(party in proposal.agreed for party in room.signers):
+        proposal.is_adopted, room.adopted_proposal = True, proposal
+
+
+def _apply_close(step: _ReducerStep, change: RoomChange) -> None:
+    step.require_buyer("say that it has ended")
+    _check_open(step)
+    room, room_entry = step.room, step.entry
+    terms = None if room.adopted_proposal is None else room.adopted_proposal.terms
+    room.outcome = GoalOutcome(
+        GoalResult(change["result"]), change["why"], room_entry.at_ms, room_entry.entry_id, room.title, terms
+    )
+
+
+def _apply_next_goal(step: _ReducerStep, change: RoomChange) -> None:
+    step.require_buyer("begin the next goal")
+    room = step.room
+    if room.outcome is None:
+        raise ProtocolError(RejectionReason.WRONG_TURN, "the goal before has not ended")
+    room.past_outcomes.append(room.outcome)
+    room.outcome, room.adopted_proposal, room.title = None, None, change["title"]
+    for proposal_id in room.last_signed.values():
+        if not room.proposals[proposal_id].is_adopted:  # Otherwise it could be adopted for the wrong goal.
+            room.proposals[proposal_id].agreed.clear()
+
+
+def _apply_testimonial(step: _ReducerStep, change: RoomChange) -> None:
+    step.require_buyer("vouch for others")
+    if change["who"] not in step.room.participants:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "nobody like this was in the room")
+    step.room.testimonials.setdefault(change["who"], []).append(change["reference"])
+
+
+def _apply_new_key(_: _ReducerStep, __: RoomChange) -> None:
+    """Do nothing: `EntryExclusions` has already indexed the rotation."""
+
+
+def _check_open(step: _ReducerStep) -> None:
+    """Reject changes made after the goal was closed. Changes concurrent with the closing are accepted."""
+    outcome = step.room.outcome
+    if outcome is not None and step.has_seen(outcome.entry_id):
+        raise ProtocolError(RejectionReason.WRONG_TURN, "the buyer has closed this goal")
+
+
+# Items
+
+
+def _apply_put(step: _ReducerStep, change: RoomChange) -> None:
+    if change["what"] != RENEWAL:  # Contracts outlive the goal.
+        _check_open(step)
+    room, key = step.room, change["key"]
+    item = room.items.get(key)
+    schema, fields = ITEM_SCHEMAS[change["what"]], change.get("set", {})
+    if item is None:
+        if schema.required_field not in fields:
+            raise ProtocolError(
+                RejectionReason.WRONG_SHAPE, f"the first word about a thing says its '{schema.required_field}'"
+            )
+        if room.item_counts.get(step.member_id, 0) >= MAX_ROOM_ITEMS_PER_MEMBER:
+            raise ProtocolError(
+                RejectionReason.TOO_MUCH, f"one member adds at most {MAX_ROOM_ITEMS_PER_MEMBER} things to a room"
+            )
+        item = RoomItem(change["what"], key, step.author, step.entry.at_ms)
+    if item.kind != change["what"]:
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"this is a {item.kind}")
+    _check_permissions(step, item, fields)
+    if len(item.fields.keys() | fields.keys()) > MAX_ROOM_ITEM_FIELDS:
+        raise ProtocolError(RejectionReason.TOO_MUCH, f"a thing has at most {MAX_ROOM_ITEM_FIELDS} fields")
+    _check_lists(step, item, change)
+    if key not in room.items:
+        room.item_counts[step.member_id] = room.item_counts.get(step.member_id, 0) + 1
+    if DEPENDENCIES_FIELD in change.get("add", {}):
+        dependencies = set(change["add"][DEPENDENCIES_FIELD]) - item.lists.get(DEPENDENCIES_FIELD, {}).keys()
+        room.dependency_counts[step.member_id] = room.dependency_counts.get(step.member_id, 0) + len(dependencies)
+    room.items[key] = item  # No rejections after this point: a change is atomic.
+    for name, value in fields.items():
+        _write_field(step, item, name, value)
+    for name, values in change.get("drop", {}).items():
+        tags = item.lists.get(name, {})
+        for value in map(_to_hashable, values):
+            # Observed-remove semantics: a concurrent add survives.
+            remaining = step.causal_order.filter_unseen(step.entry.entry_id, tags.get(value, 0))
+            if remaining:
+                tags[value] = remaining
+            else:
+                tags.pop(value, None)
+    for name, values in change.get("add", {}).items():
+        tags = item.lists.setdefault(name, {})
+        for value in map(_to_hashable, values):
+            tags[value] = tags.get(value, 0) | step.causal_order.get_bit(step.entry.entry_id)
+    step.prerequisites.update(change.get("add", {}).get(DEPENDENCIES_FIELD, ()))
+    if item.kind == PROMISE:
+        item.is_answered = _is_answered(step, item)
+
+
+def _write_field(step: _ReducerStep, item: RoomItem, name: str, value: Any) -> None:
+    """Write a field, keeping concurrent writes with other values as conflicts."""
+    register = item.fields.setdefault(name, FieldRegister([]))
+    candidates = (*register.conflicts, *register.writes[-1:])
+    register.conflicts = tuple(
+        write for write in candidates if write.value != value and not step.has_seen(write.entry_id)
+    )[-MAX_CONFLICTS:]
+    register.writes.append(step.make_write(value))
+
+
+def _is_answered(step: _ReducerStep, promise: RoomItem) -> bool:
+    """Return whether the assignee has answered the current version of a promise."""
+    answer = promise.fields.get("taken")
+    writes = (promise.fields[name].current for name in ("text", "who", "due_ms") if name in promise.fields)
+    return answer is not None and all(
+        step.causal_order.has_seen(answer.current.entry_id, write.entry_id) for write in writes
+    )
+
+
+def _check_permissions(step: _ReducerStep, item: RoomItem, fields: Mapping[str, Any]) -> None:
+    """Reject writes to fields reserved for the buyer or the assignee."""
+    if item.kind == SCENARIO and "chosen" in fields:
+        step.require_buyer("choose a scenario")
+    if item.kind == RENEWAL and not fields.keys().isdisjoint(("answer", "for_ms")):
+        step.require_buyer("say what becomes of it")
+    if item.kind == PROMISE and "taken" in fields and item.get("who") != step.author:
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only who is to deliver can say whether it does")
+
+
+def _check_lists(step: _ReducerStep, item: RoomItem, change: RoomChange) -> None:
+    """Reject oversized lists and cyclic task dependencies."""
+    for name, values in change.get("add", {}).items():
+        current = item.lists.get(name, {}).keys()
+        updated = current | set(map(_to_hashable, values))
+        if len(updated) > MAX_SET_ITEMS:
+            raise ProtocolError(RejectionReason.TOO_MUCH, f"a list has at most {MAX_SET_ITEMS} values")
+        if name == DEPENDENCIES_FIELD:
+            if (
+                step.room.dependency_counts.get(step.member_id, 0) + len(updated) - len(current)
+                > MAX_DEPENDENCIES_PER_MEMBER
+            ):
+                raise ProtocolError(
+                    RejectionReason.TOO_MUCH,
+                    f"one member lets tasks wait for others at most {MAX_DEPENDENCIES_PER_MEMBER} times",
+                )
+            # A task that nothing depends on cannot be part of a longer cycle.
+            if item.key in values or (item.key in step.prerequisites and _depends_on(step.room, values, item.key)):
+                raise ProtocolError(RejectionReason.CIRCULAR, "these tasks would wait for each other")
+
+
+def _depends_on(room: GoalRoom, keys: Sequence[bytes], target: bytes) -> bool:
+    """Return whether any of the tasks is *target* or depends on it transitively."""
+    visited, stack = set(), list(keys)
+    while stack:
+        key = stack.pop()
+        if key == target:
+            return True
+        if key not in visited and key in room.items:
+            visited.add(key)
+            stack += room.items[key].get_list(DEPENDENCIES_FIELD)
+    return False
+
+
+def _to_hashable(value: Any) -> Any:
+    return tuple(value) if type(value) is list else value
+
+
+_CHANGE_HANDLERS: dict[ChangeKind, Callable[[_ReducerStep, RoomChange], None]] = {
+    ChangeKind.CREATE: _apply_create,
+    ChangeKind.INVITE: _apply_invite,
+    ChangeKind.REMOVE: _apply_remove,
+    ChangeKind.LEAVE: _apply_leave,
+    ChangeKind.CHAT: _apply_chat,
+    ChangeKind.PUT: _apply_put,
+    ChangeKind.PROPOSE: _apply_propose,
+    ChangeKind.AGREE: _apply_agree,
+    ChangeKind.DECLINE: _apply_decline,
+    ChangeKind.CLOSE: _apply_close,
+    ChangeKind.NEXT_GOAL: _apply_next_goal,
+    ChangeKind.TESTIMONIAL: _apply_testimonial,
+    ChangeKind.NEW_KEY: _apply_new_key,
+}
+_ADOPTION_TRIGGERS = frozenset({ChangeKind.PROPOSE, ChangeKind.AGREE, ChangeKind.REMOVE, ChangeKind.LEAVE})
+"""After these a proposal may have all signatures that it needs."""

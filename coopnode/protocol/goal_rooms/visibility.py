@@ -1,0 +1,100 @@
+"""Visibility rules for goal room entries, and which entries a node must forward.
+
+Authors send their entries to all participants, and an inviter forwards the causal past of the invitation. Each direct
+message has its own key, so former participants cannot decrypt later entries. See protocol/spec/goal-rooms.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import IntEnum
+
+from coopnode.protocol.goal_rooms.causal_order import CausalOrder
+from coopnode.protocol.goal_rooms.changes import RoomHistoryAccess
+from coopnode.protocol.goal_rooms.entry import RoomEntry
+from coopnode.protocol.goal_rooms.models import GoalRoom, RoomParticipant
+from coopnode.protocol.messaging.messages import get_party_member_id
+
+
+class EntryVisibility(IntEnum):
+    """How much of an entry a participant may receive."""
+
+    NONE = 0
+    HEADER_ONLY = 1
+    """The entry without its payload."""
+    FULL = 2
+
+
+def get_active_members(room: GoalRoom) -> frozenset[bytes]:
+    """Return the members whose nodes have an active participant in the room."""
+    return frozenset(
+        get_party_member_id(participant.party) for participant in room.participants.values() if participant.is_active
+    )
+
+
+def get_visibility(room: GoalRoom, causal_order: CausalOrder, member_id: bytes, entry: RoomEntry) -> EntryVisibility:
+    """Return how much of an entry a member's node may receive. Its own entries are always visible."""
+    if get_party_member_id(entry.author) == member_id:
+        return EntryVisibility.FULL
+    participants = [
+        participant for participant in room.participants.values() if get_party_member_id(participant.party) == member_id
+    ]
+    return max(
+        (_get_participant_visibility(participant, causal_order, entry) for participant in participants),
+        default=EntryVisibility.NONE,
+    )
+
+
+def _get_participant_visibility(
+    participant: RoomParticipant, causal_order: CausalOrder, entry: RoomEntry
+) -> EntryVisibility:
+    if participant.leave_entry_id is not None and not causal_order.has_seen(participant.leave_entry_id, entry.entry_id):
+        return EntryVisibility.NONE  # They may see their own departure, but nothing later.
+    # Chat written without knowledge of the newcomer was not addressed to them.
+    is_withheld = (
+        entry.is_chat
+        and participant.history_access is RoomHistoryAccess.NO_CHAT
+        and not causal_order.has_seen(entry.entry_id, participant.join_entry_id)
+    )
+    return EntryVisibility.HEADER_ONLY if is_withheld else EntryVisibility.FULL
+
+
+def get_entries_to_forward(
+    room: GoalRoom, causal_order: CausalOrder, sender: bytes, member_id: bytes
+) -> list[RoomEntry]:
+    """Return the entries that *sender* owes a member: its own and the causal past of its invitations.
+
+    A departed member is owed only what preceded the departure, including the removal itself.
+    """
+    if member_id == sender:
+        return []
+    invitations = [
+        participant.join_entry_id
+        for participant in room.participants.values()
+        if participant.is_active
+        and get_party_member_id(participant.party) == member_id
+        and _get_author_member(causal_order, participant.join_entry_id) == sender
+    ]
+    causal_past = causal_order.get_causal_past(invitations)
+    candidates = [
+        entry
+        for entry in causal_order.order
+        if get_party_member_id(entry.author) == sender or entry.entry_id in causal_past
+    ]
+    return [
+        entry
+        for entry in candidates
+        if get_visibility(room, causal_order, member_id, entry) is not EntryVisibility.NONE
+    ]
+
+
+def get_requested_entries(
+    causal_order: CausalOrder, requested_ids: Iterable[bytes], known_ids: Iterable[bytes]
+) -> list[RoomEntry]:
+    """Return the requested entries and their ancestors, except those the requester already has."""
+    needed, present = causal_order.get_causal_past(requested_ids), causal_order.get_causal_past(known_ids)
+    return [entry for entry in causal_order.order if entry.entry_id in needed and entry.entry_id not in present]
+
+
+def _get_author_member(causal_order: CausalOrder, entry_id: bytes) -> bytes:
+    return next((get_party_member_id(entry.author) for entry in causal_order.order if entry.entry_id == entry_id), b"")

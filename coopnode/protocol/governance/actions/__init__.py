@@ -1,0 +1,45 @@
+"""Block actions: the state transitions that a block can contain.
+
+`voting` opens and counts polls; `members` handles membership changes. Scheduled effects need no action and are applied
+after each one. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import scheduled_effects
+from coopnode.protocol.governance.actions import members, voting
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.state import CoopState
+
+Action = dict[str, Any]
+
+ACTION_HANDLERS: dict[str, Callable[[Action, CoopState, BlockContext], CoopState]] = {
+    "admit": members.apply_admit,
+    "attest": members.apply_attest,
+    "count": voting.apply_count,
+    "evidence": members.apply_evidence,
+    "key": members.apply_key_change,
+    "leave": members.apply_leave,
+    "open": voting.apply_open_poll,
+    "return": members.apply_teller_return,
+    "wake": members.apply_reactivate,
+}
+
+
+def apply_actions(actions: Iterable[Action], state: CoopState, block_context: BlockContext) -> CoopState:
+    """Apply `actions` in order and return the new state.
+
+    `state` must have the block's slot and time, with scheduled effects already applied. Raises ProtocolError (bad_act)
+    for an unknown or inapplicable action, and propagates errors from its statements.
+    """
+    for action in actions:
+        name = action.get("act")
+        handler = ACTION_HANDLERS.get(name) if isinstance(name, str) else None
+        if handler is None:
+            raise ProtocolError(RejectionReason.BAD_ACT, f"the act {str(name)[:40]!a} is not known here")
+        state = scheduled_effects.apply_due_effects(handler(action, state, block_context.with_block_identities(state)))
+    return state

@@ -1,0 +1,62 @@
+"""External data needed to validate a block, besides the parent state."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
+
+BallotLookup = Callable[[dict[str, Any]], Sequence[SignedStatement] | None]
+"""Returns the verified ballots of a `count` action, ordered by voter.
+
+None means that they are unavailable and the count is trusted as signed by the tellers.
+"""
+
+
+def no_ballots(count: dict[str, Any]) -> None:
+    """Return no ballots, so that every count is trusted as signed."""
+
+
+@dataclass(frozen=True, slots=True)
+class BlockContext:
+    """Identity and ballot lookups used during block validation."""
+
+    get_identity: IdentityLookup
+    get_ballots: BallotLookup = no_ballots
+
+    def get_updated_identities(self, state: CoopState) -> dict[bytes, MemberIdentity]:
+        """Return the identities changed by the latest blocks, including their new statements."""
+        logs: dict[bytes, list[IdentityStatement]] = {}
+        for member_id, statement in state.new_identity_statements:
+            logs.setdefault(member_id, []).append(statement)
+        identities = {}
+        for member_id, log in logs.items():
+            current = self.get_identity(member_id)
+            recorded_id = state.members[member_id].identity_id
+            identities[member_id] = identity.resolve_identity(
+                [*(current.branches if current else ()), *log], member_id, recorded_id
+            )
+        return identities
+
+    def with_block_identities(self, state: CoopState) -> BlockContext:
+        """Return a context that includes identities from the latest blocks, making the chain self-contained."""
+        updated = self.get_updated_identities(state)
+        return (
+            replace(self, get_identity=lambda member_id: updated.get(member_id) or self.get_identity(member_id))
+            if updated
+            else self
+        )
+
+    def for_finalized_blocks(self) -> BlockContext:
+        """Return a context for finalized blocks, whose signers may have known a shorter or forked identity log."""
+
+        def get_identity(member_id: bytes) -> MemberIdentity | None:
+            current = self.get_identity(member_id)
+            return None if current is None else current.with_any_branch()
+
+        return replace(self, get_identity=get_identity)

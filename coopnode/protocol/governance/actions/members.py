@@ -1,0 +1,167 @@
+"""Membership actions: admission, attestation, key change, leaving, reactivation and evidence.
+
+Each action carries the signed statements it is based on, so a leader can delay an action but cannot forge one. See
+protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import admission, parameters, statements
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.member_status import record_key_change
+from coopnode.protocol.governance.state import ACTIVE, DORMANT, LEFT, CoopState
+from coopnode.protocol.governance.statements import (
+    ACCEPT,
+    BLOCK,
+    FINAL,
+    LEAVE,
+    REACTIVATE,
+    RETURN,
+    SKIP,
+    SignedStatement,
+)
+from coopnode.protocol.limits import MAX_SIGNED_BYTES
+
+Action = dict[str, Any]
+_SIGNED = validation.blob(65, MAX_SIGNED_BYTES)
+
+
+def _action_fields(name: str, **extra_fields: validation.FieldValidator) -> dict[str, validation.FieldValidator]:
+    return {"act": validation.one_of(name), **extra_fields}
+
+
+_ADMIT = _action_fields("admit", invitation=_SIGNED, application=_SIGNED)
+_ATTEST = _action_fields("attest", attestations=validation.array(_SIGNED, 1, 64))
+_KEY = _action_fields("key", member=validation.binary(MEMBER_ID_BYTES), log=validation.array(_SIGNED, 1, 8))
+_EVIDENCE = _action_fields("evidence", first=_SIGNED, second=_SIGNED)
+_SELF_STATEMENT_FIELDS = {name: _action_fields(name, statement=_SIGNED) for name in (LEAVE, REACTIVATE, RETURN)}
+
+
+def apply_admit(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Admit an applicant on the invitation of an active member.
+
+    Raises ProtocolError (bad_act if the co-op admits by vote, invitation_void, criteria_unmet) or if the application is
+    invalid.
+    """
+    validation.check_fields(action, _ADMIT)
+    if parameters.get_choice_parameter(state.policy, "admission") != "invitation":
+        raise ProtocolError(RejectionReason.BAD_ACT, "this co-op admits members by vote")
+    newcomer, application = admission.verify_application(action["application"], state)
+    invitation = admission.check_invitation(action["invitation"], application, state, block_context.get_identity)
+    return admission.record_invitation_use(
+        admission.admit_member(state, newcomer, application, invitation.member_id), invitation
+    )
+
+
+def apply_attest(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Record attestations. Raises ProtocolError if one is invalid."""
+    validation.check_fields(action, _ATTEST)
+    return admission.apply_attestations(state, action["attestations"], block_context.get_identity)
+
+
+def apply_key_change(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Record a key change, which then takes precedence over any conflicting fork.
+
+    Raises ProtocolError (not_member, unknown_author, not_successor, epoch_not_fenced).
+    """
+    validation.check_fields(action, _KEY)
+    entry = state.members.get(action["member"])
+    if entry is None:
+        raise ProtocolError(RejectionReason.NOT_MEMBER, "the member has no line on the roster")
+    member_identity = block_context.get_identity(entry.member_id)
+    previous = (
+        next((statement for statement in member_identity.branches if statement.statement_id == entry.identity_id), None)
+        if member_identity
+        else None
+    )
+    if previous is None:
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the identity statement on record is not known here")
+    log = [identity.decode_identity_statement(data) for data in action["log"]]
+    for statement in log:
+        identity.get_signer_priority(statement, previous)
+        previous = statement
+    return record_key_change(state, entry.member_id, log)
+
+
+def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Remove a member at their request. Raises ProtocolError (not_member; bad_act for the last voter)."""
+    statement = _verify_self_statement(action, LEAVE, state, block_context)
+    if state.active == (statement.member_id,):
+        raise ProtocolError(RejectionReason.BAD_ACT, "the last active member cannot leave: nobody could write it down")
+    entry = state.require_member(statement.member_id)
+    updated = replace(entry, status=LEFT, suspended_until_ms=0, since_slot=state.slot)
+    return state.with_member(updated)
+
+
+def apply_reactivate(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Restore a dormant member's vote. Raises ProtocolError (bad_act) if they are not dormant."""
+    statement = _verify_self_statement(action, REACTIVATE, state, block_context)
+    entry = state.require_member(statement.member_id)
+    if entry.status != DORMANT:
+        raise ProtocolError(RejectionReason.BAD_ACT, "the member is awake")
+    return state.with_member(replace(entry, status=ACTIVE, absent_since_ms=0, since_slot=state.slot))
+
+
+def apply_teller_return(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Record the nonce of a restored teller, proving that this block is newer than the restore."""
+    statement = _verify_self_statement(action, RETURN, state, block_context)
+    return state.with_member(replace(state.members[statement.member_id], since_slot=state.slot))
+
+
+def _verify_self_statement(action: Action, kind: str, state: CoopState, block_context: BlockContext) -> SignedStatement:
+    """Decode and verify a member's statement about their own status.
+
+    To prevent replay, it must name a past slot no earlier than the member's last status change. Raises ProtocolError
+    (not_member, bad_act).
+    """
+    validation.check_fields(action, _SELF_STATEMENT_FIELDS[kind])
+    statement = statements.decode_statement_as(action["statement"], kind)
+    entry = state.require_member(statement.member_id)
+    state.verify_statement(statement, block_context.get_identity)
+    if not entry.since_slot <= statement.fields["slot"] < state.slot:
+        raise ProtocolError(RejectionReason.BAD_ACT, "the member did not say so since its standing has changed last")
+    return statement
+
+
+def apply_evidence(action: Action, state: CoopState, block_context: BlockContext) -> CoopState:
+    """Record a teller's equivocation. They lose their seat and priority until elected again.
+
+    Raises ProtocolError for an invalid signature, or (bad_act) if the statements do not conflict or are not newer than
+    the recorded evidence.
+    """
+    validation.check_fields(action, _EVIDENCE)
+    first, second = (statements.decode_statement(action[name]) for name in ("first", "second"))
+    if first.member_id != second.member_id or not is_equivocation(first, second):
+        raise ProtocolError(RejectionReason.BAD_ACT, "the two statements do not contradict each other")
+    entry = state.require_member(first.member_id)
+    # Evidence for a future slot would block all other evidence until that slot.
+    if not entry.fault_slot < first.fields["slot"] <= state.slot:
+        raise ProtocolError(
+            RejectionReason.BAD_ACT, "a contradiction of this teller is on record already, or comes too early"
+        )
+    for statement in (first, second):
+        state.verify_statement(statement, block_context.get_identity)
+    return state.with_member(replace(entry, fault_slot=first.fields["slot"])).without_elected(entry.member_id)
+
+
+def is_equivocation(first: SignedStatement, second: SignedStatement) -> bool:
+    """Return whether these are two different proposals, accepts or finals, or a skip and a final, in one slot."""
+    kinds = {first.kind, second.kind}
+    if not kinds <= {BLOCK, ACCEPT, SKIP, FINAL}:
+        return False
+    if any(first.fields[name] != second.fields[name] for name in ("teller_epoch", "slot")):
+        return False
+    if kinds == {SKIP, FINAL}:
+        return True
+    if len(kinds) > 1:
+        return False
+    if first.kind == BLOCK:
+        return first.statement_id != second.statement_id
+    return first.kind != SKIP and first.fields["page"] != second.fields["page"]

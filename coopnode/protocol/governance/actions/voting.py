@@ -1,0 +1,274 @@
+"""Actions that open and count polls.
+
+A poll snapshots the electorate, rule, bounds and tie-break order when it opens. A count commits to its ballots by hash
+and to its voters by bitmap. Every node that has the ballots recounts them, so tellers can omit a ballot or be late but
+cannot miscount. See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import ballot_lists, effects, parameters, polls, statements, tally
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.charter import RULE_BOUNDS
+from coopnode.protocol.governance.member_status import suspend_pending_expulsion
+from coopnode.protocol.governance.polls import PollState, PollTally
+from coopnode.protocol.governance.state import DORMANT, CoopState
+from coopnode.protocol.governance.statements import PROPOSAL, SECOND, SignedStatement
+from coopnode.protocol.governance.tally import CountResult
+from coopnode.protocol.limits import (
+    MAX_COUNT_INDEX,
+    MAX_OPEN_POLLS,
+    MAX_OPTIONS,
+    MAX_POLLS_PER_MEMBER,
+    MAX_PROPOSAL_BYTES,
+    MAX_SIGNED_BYTES,
+    MAX_TELLERS,
+)
+
+_OPEN: dict[str, validation.FieldValidator] = {
+    "act": validation.one_of("open"),
+    "proposal": validation.blob(65, MAX_SIGNED_BYTES),
+    "seconds": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, 20),
+}
+_NUMBER = validation.integer(0, 2**53)
+_NUMBERS = validation.array(validation.integer(-(2**53), 2**53), 0, 4 * MAX_OPTIONS)
+_COUNT: dict[str, validation.FieldValidator] = {
+    "act": validation.one_of("count"),
+    "poll": validation.binary(32),
+    "moment": validation.integer(0, MAX_COUNT_INDEX),
+    # The ballot lists used for the count. Each teller checks them before accepting the block.
+    "lists": validation.array(
+        validation.tuple_of(("teller", validation.binary(MEMBER_ID_BYTES)), ("whole", validation.binary(32))),
+        1,
+        MAX_TELLERS,
+    ),
+    "ballots": validation.binary(32),
+    "voted": validation.blob(0, MAX_SIGNED_BYTES),
+    "result": validation.tuple_of(
+        ("voters", _NUMBER),
+        ("abstain", _NUMBER),
+        ("carried", validation.boolean),
+        ("chosen", validation.array(validation.integer(-(2**53), 2**53), 0, MAX_OPTIONS)),
+        (
+            "rounds",
+            validation.array(
+                validation.tuple_of(
+                    ("what", validation.text(0, 32)), ("who", _NUMBERS), ("chosen", _NUMBERS), ("figures", _NUMBERS)
+                ),
+                0,
+                4 * MAX_OPTIONS,
+            ),
+        ),
+    ),
+}
+
+
+def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: BlockContext) -> CoopState:
+    """Open a poll. Raises ProtocolError as `create_poll` does, or (bad_act) for too few seconds."""
+    validation.check_fields(action, _OPEN)
+    proposal = statements.decode_statement_as(action["proposal"], PROPOSAL)
+    state.verify_statement(proposal, block_context.get_identity)
+    poll = create_poll(proposal, state)
+    seconders = set()
+    for second in (statements.decode_statement_as(data, SECOND) for data in action["seconds"]):
+        if second.fields["proposal"] != proposal.statement_id:
+            raise ProtocolError(RejectionReason.BAD_ACT, "a second belongs to another proposal")
+        if not state.is_active(second.member_id) or second.member_id == proposal.member_id:
+            raise ProtocolError(RejectionReason.NOT_ENTITLED, "only another active member can second a proposal")
+        state.verify_statement(second, block_context.get_identity)
+        seconders.add(second.member_id)
+    if len(seconders) < count_required_seconds(proposal, state):
+        raise ProtocolError(RejectionReason.BAD_ACT, "too few members have seconded the proposal")
+    return state.with_poll(poll)
+
+
+def count_required_seconds(proposal: SignedStatement, state: CoopState) -> int:
+    """Return the number of seconds required, capped at the other active members. Appeals need none."""
+    if proposal.fields["effect"]["what"] == "appeal":
+        return 0
+    return min(parameters.get_int_parameter(state.policy, "seconders"), len(state.active) - 1)
+
+
+def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
+    """Return the poll that a block with the time of `state` would open for the proposal.
+
+    Appeals are exempt from the voting-right check and the poll limits, because the appellant has no other recourse.
+    Raises ProtocolError (too_large; not_entitled; bad_act if already opened or over the limits), or if the effect or
+    method is invalid.
+    """
+    if len(proposal.signed.body) > MAX_PROPOSAL_BYTES:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"a proposal has at most {MAX_PROPOSAL_BYTES} bytes")
+    if proposal.statement_id in state.polls or proposal.statement_id in state.outcomes:
+        raise ProtocolError(RejectionReason.BAD_ACT, "the proposal has come to a vote already")
+    if proposal.fields["effect"]["what"] != "appeal":
+        _check_can_propose(proposal.member_id, state)
+    decision = effects.check_effect(proposal, state)
+    rule = state.charter[decision]
+    opens_ms = state.time_ms + rule.notice_ms
+    window_ms = min(max(rule.window_ms, proposal.fields["window_ms"]), RULE_BOUNDS["window_ms"][1])
+    low, high = effects.get_ballot_range(proposal, state)
+    poll = PollState(
+        proposal=proposal,
+        decision=decision,
+        rule=rule,
+        slot=state.slot,
+        opens_at_ms=opens_ms,
+        closes_at_ms=opens_ms + window_ms,
+        extension_ms=parameters.get_int_parameter(state.policy, "late_ms"),
+        voters=state.active,
+        tie_break_order=polls.draw_tie_break_order(state.block_id, len(proposal.fields["options"])),
+        low=low,
+        high=high,
+    )
+    tally.check_question(poll.question)
+    return poll
+
+
+def _check_can_propose(proposer: bytes, state: CoopState) -> None:
+    """Require an active proposer within the poll limits, so that one member cannot block all proposals."""
+    if not state.is_active(proposer):
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only an active member can propose")
+    own_poll_count = sum(poll.proposal.member_id == proposer for poll in state.polls.values())
+    if len(state.polls) >= MAX_OPEN_POLLS or own_poll_count >= MAX_POLLS_PER_MEMBER:
+        raise ProtocolError(
+            RejectionReason.BAD_ACT, f"{MAX_OPEN_POLLS} polls are under way, or {MAX_POLLS_PER_MEMBER} of this member"
+        )
+
+
+def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockContext) -> CoopState:
+    """Record an official count and its consequences.
+
+    Raises ProtocolError (bad_act if this count is not due; wrong_count if the ballots disagree), or if a ballot is
+    invalid.
+    """
+    validation.check_fields(action, _COUNT)
+    poll = state.polls.get(action["poll"])
+    if poll is None or poll.due_ms is None or poll.count_index != action["moment"]:
+        raise ProtocolError(RejectionReason.BAD_ACT, "no such count is due")
+    if state.time_ms < poll.due_ms:
+        raise ProtocolError(RejectionReason.BAD_ACT, "the poll is counted before its time")
+    voters = decode_voter_bitmap(action["voted"], poll)
+    result = decode_count_result(action["result"])
+    if result.voters != len(voters):
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "the count has another number of voters than it names")
+    polls.check_count_plausible(result, poll)
+    ballots = block_context.get_ballots(action)
+    if ballots is not None:
+        _recount(ballots, action["ballots"], voters, result, poll, state)
+    counted, status = polls.advance_poll(poll, PollTally(result, len(poll.voters), poll.quorum), state.time_ms)
+    if status is None and counted.enact_at_ms is None:
+        return state.with_poll(counted)
+    state = _record_participation(state, poll, frozenset(voters))
+    if status is not None:
+        return state.with_outcome(counted, status)
+    return suspend_pending_expulsion(counted, state.with_poll(counted))
+
+
+def build_count_action(
+    poll: PollState, lists: list[tuple[bytes, bytes]], ballots: list[SignedStatement]
+) -> dict[str, Any]:
+    """Return the count action for `ballots`, which must be one per voter and ordered by voter."""
+    voters = {ballot.member_id for ballot in ballots}
+    bits = bytearray(-(-len(poll.voters) // 8))
+    for index, voter in enumerate(poll.voters):
+        if voter in voters:
+            bits[index // 8] |= 0x80 >> index % 8
+    return {
+        "act": "count",
+        "poll": poll.poll_id,
+        "moment": poll.count_index,
+        "lists": [list(entry) for entry in sorted(lists)],
+        "ballots": ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, ballots)),
+        "voted": bytes(bits),
+        "result": encode_count_result(
+            tally.count_choices(poll.question, [ballot.fields["choice"] for ballot in ballots])
+        ),
+    }
+
+
+def encode_count_result(result: CountResult) -> list[Any]:
+    """Return a count result in its block representation."""
+    rounds = [[kind, *map(list, lists)] for kind, *lists in result.rounds]
+    return [result.voters, result.abstain, result.passed, list(result.chosen), rounds]
+
+
+def decode_count_result(row: list[Any]) -> CountResult:
+    """Return the count result from its block representation. The shape must be validated first."""
+    voters, abstain, carried, chosen, rounds = row
+    return CountResult(
+        voters, abstain, carried, tuple(chosen), tuple((kind, *map(tuple, lists)) for kind, *lists in rounds)
+    )
+
+
+def decode_voter_bitmap(bits: bytes, poll: PollState) -> list[bytes]:
+    """Return the voters whose bit is set. Raises ProtocolError (wrong_shape) for a wrong length or padding."""
+    if len(bits) != -(-len(poll.voters) // 8) or int.from_bytes(bits, "big") & ((1 << (-len(poll.voters) % 8)) - 1):
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'voted' has one bit for each who may vote")
+    return [voter for index, voter in enumerate(poll.voters) if bits[index // 8] & 0x80 >> index % 8]
+
+
+def _recount(
+    ballots: Any, root: bytes, voters: list[bytes], result: CountResult, poll: PollState, state: CoopState
+) -> None:
+    if (
+        ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, ballots)) != root
+        or [ballot.member_id for ballot in ballots] != voters
+    ):
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots are not those of the voters that the count names")
+    for ballot in ballots:
+        check_countable(ballot, poll, state)
+    if tally.count_choices(poll.question, [ballot.fields["choice"] for ballot in ballots]) != result:
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots give another result")
+
+
+def check_countable(ballot: SignedStatement, poll: PollState, state: CoopState) -> None:
+    """Raise ProtocolError (not_entitled, wrong_choice, epoch_not_fenced) if the ballot cannot count.
+
+    Ballots signed with a key that was since replaced do not count, because the key may have been stolen.
+    """
+    polls.check_ballot(ballot, poll)
+    if ballot.epoch < state.members[ballot.member_id].epoch:
+        raise ProtocolError(
+            RejectionReason.EPOCH_NOT_FENCED, "the voter's key has changed since: the ballot must be cast again"
+        )
+
+
+def tally_provisional(poll: PollState, ballots: Iterable[SignedStatement], state: CoopState) -> PollTally:
+    """Return a provisional tally of the ballots held by this node."""
+    return polls.tally_ballots(poll, [ballot for ballot in ballots if is_countable(ballot, poll, state)])
+
+
+def is_countable(ballot: SignedStatement, poll: PollState, state: CoopState) -> bool:
+    """Return whether the ballot can be included in a count."""
+    try:
+        check_countable(ballot, poll, state)
+    except ProtocolError:
+        return False
+    return True
+
+
+def _record_participation(state: CoopState, poll: PollState, voters: frozenset[bytes]) -> CoopState:
+    """Track how long members have missed every poll and mark long absentees as dormant.
+
+    The limit is a duration, not a number of polls, so flooding the co-op with polls cannot make others dormant. At
+    least one member always stays active.
+    """
+    now_ms, limit_ms = state.time_ms, parameters.get_int_parameter(state.policy, "dormant_ms")
+    changed, dormant = [], []
+    for entry in map(state.members.__getitem__, poll.voters):
+        since_ms = 0 if entry.member_id in voters else entry.absent_since_ms or now_ms
+        if since_ms != entry.absent_since_ms:
+            entry = replace(entry, absent_since_ms=since_ms)
+            changed.append(entry)
+        if since_ms and entry.is_active and 0 < limit_ms <= now_ms - since_ms:
+            dormant.append(replace(entry, status=DORMANT, since_slot=state.slot))
+    if len(dormant) < len(state.active):
+        changed += dormant
+    return state.with_members(changed)

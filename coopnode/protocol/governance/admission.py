@@ -1,0 +1,142 @@
+"""Validation of applications, invitations and attestations.
+
+Used for admission both by invitation and by vote. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import parameters, statements
+from coopnode.protocol.governance.blocks import resolve_identities
+from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, NEWCOMER, AttestationEntry, CoopState, MemberEntry
+from coopnode.protocol.governance.statements import (
+    APPLICATION,
+    ATTESTATION,
+    INVITATION,
+    IdentityLookup,
+    SignedStatement,
+)
+from coopnode.protocol.limits import MAX_ATTESTED_NON_MEMBERS
+
+
+def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, SignedStatement]:
+    """Decode and verify an application, and return the applicant's identity with it.
+
+    Raises ProtocolError (unknown_author, identity_frozen), or bad_act for anyone already on the roster. Former members
+    can only be reinstated by vote.
+    """
+    application = statements.decode_statement_as(data, APPLICATION)
+    identity = resolve_identities(application.fields["log"]).get(application.member_id)
+    if identity is None:
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the application does not hold the applicant's identity")
+    if identity.is_frozen:
+        # A block cannot resolve the identity fork of someone who is not on the roster.
+        raise ProtocolError(RejectionReason.IDENTITY_FROZEN, "two key changes of the applicant contradict each other")
+    statements.verify_statement(application, state.coop_id, identity)
+    if application.member_id in state.members:
+        raise ProtocolError(RejectionReason.BAD_ACT, "the applicant is on the roster already")
+    return identity, application
+
+
+def check_invitation(
+    data: bytes, application: SignedStatement, state: CoopState, get_identity: IdentityLookup
+) -> SignedStatement:
+    """Verify that an invitation admits `application`.
+
+    Newcomers may invite others before they have a vote. The application refers to the invitation's slot, so it stays
+    valid if the invitation is signed again with a new key. Raises ProtocolError (invitation_void) or for an invalid
+    signature.
+    """
+    invitation = statements.decode_statement_as(data, INVITATION)
+    inviter = state.members.get(invitation.member_id)
+    if inviter is None or inviter.status not in (ACTIVE, NEWCOMER) or inviter.suspended_until_ms:
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation was not written by an active member")
+    state.verify_statement(invitation, get_identity)
+    if application.fields["invitation"] != invitation.slot:
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the application names another invitation")
+    if state.time_ms > invitation.fields["until_ms"]:
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has expired")
+    if state.invitation_uses.get(invitation.slot, 0) >= invitation.fields["uses"]:
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has been used up")
+    return invitation
+
+
+def apply_attestations(state: CoopState, data: Iterable[bytes], get_identity: IdentityLookup) -> CoopState:
+    """Return the state with the attestations recorded. Raises ProtocolError if one is invalid."""
+    for attestation in (statements.decode_statement_as(encoded, ATTESTATION) for encoded in data):
+        check_attestation(attestation, state)
+        state.verify_statement(attestation, get_identity)
+        key = attestation.fields["about"], attestation.fields["criterion"]
+        others = [existing for existing in state.attested.get(key, ()) if existing.attester_id != attestation.member_id]
+        if attestation.fields["until_ms"]:  # 0 revokes the attester's earlier attestation.
+            others.append(AttestationEntry(attestation.member_id, attestation.fields["until_ms"]))
+        attested = {**state.attested, key: tuple(sorted(others, key=lambda existing: existing.attester_id))}
+        if not others:
+            del attested[key]
+        state = replace(state, attested=attested)
+    return state
+
+
+def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
+    """Validate an attestation against the state, without checking its signature.
+
+    Applicants are not in the state, so a member may attest for anyone. The number of non-members is capped to prevent
+    state bloat. Raises ProtocolError (not_entitled, unknown_criterion, bad_act).
+    """
+    subject_id = attestation.fields["about"]
+    if not state.is_active(attestation.member_id) or attestation.member_id == subject_id:
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only another active member can vouch for a member")
+    if attestation.fields["criterion"] not in parameters.get_criteria(state.policy):
+        raise ProtocolError(
+            RejectionReason.UNKNOWN_CRITERION, f"no criterion '{attestation.fields['criterion']}' has been voted"
+        )
+    if not attestation.fields["until_ms"]:
+        return
+    if attestation.fields["until_ms"] <= state.time_ms:
+        raise ProtocolError(RejectionReason.BAD_ACT, "the attestation has expired")
+    if subject_id not in state.members:
+        attester_id = attestation.member_id
+        attested_ids = {
+            member_id
+            for (member_id, _), entries in state.attested.items()
+            if any(entry.attester_id == attester_id for entry in entries)
+        }
+        if len(attested_ids - state.members.keys() - {subject_id}) >= MAX_ATTESTED_NON_MEMBERS:
+            raise ProtocolError(
+                RejectionReason.BAD_ACT, f"a member vouches for at most {MAX_ATTESTED_NON_MEMBERS} who have not joined"
+            )
+
+
+def admit_member(state: CoopState, identity: MemberIdentity, application: SignedStatement, sponsor: bytes) -> CoopState:
+    """Return the state with the applicant added. Raises ProtocolError (criteria_unmet)."""
+    if parameters.get_int_parameter(state.policy, "attesters"):
+        for criterion in parameters.get_criteria(state.policy):
+            if not state.meets_criterion(identity.member_id, criterion, state.time_ms):
+                raise ProtocolError(
+                    RejectionReason.CRITERIA_UNMET, f"too few members vouch that the applicant meets '{criterion}'"
+                )
+    entry = MemberEntry(
+        member_id=identity.member_id,
+        status=ASSOCIATE if application.fields.get("associate") else NEWCOMER,
+        identity_id=identity.current.statement_id,
+        key=identity.current.key,
+        epoch=identity.current.epoch,
+        sponsor=sponsor,
+        since_slot=state.slot,
+        since_ms=state.time_ms,
+    )
+    log = ((identity.member_id, statement) for statement in identity.log)
+    return replace(state.with_member(entry), new_identity_statements=(*state.new_identity_statements, *log))
+
+
+def record_invitation_use(state: CoopState, invitation: SignedStatement) -> CoopState:
+    """Return the state with the invitation's use count incremented."""
+    uses: Mapping[bytes, int] = {
+        **state.invitation_uses,
+        invitation.slot: state.invitation_uses.get(invitation.slot, 0) + 1,
+    }
+    return replace(state, invitation_uses=uses)

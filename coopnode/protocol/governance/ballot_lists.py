@@ -1,0 +1,246 @@
+"""Ballot lists: deciding which ballots arrived in time without a shared clock.
+
+Each teller publishes the ballots it had received when the poll closed by its own clock. A ballot supported by f + 1
+lists was timely, because at least one of those tellers is honest. A list holds only each voter's latest ballot, so
+ballots reference their predecessors and support carries over to those. Revision numbers alone would not work, since a
+late voter could choose a low one.
+
+Eligibility is checked in `polls`, and the block names the lists to use. See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol.errors import InternalError
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import BALLOT_LIST_PART_IDS, MAX_EARLIER_BALLOTS
+
+ID_BYTES = 32
+
+
+@dataclass(frozen=True, slots=True)
+class BallotRef:
+    """The ballot metadata needed to select which ballots count."""
+
+    ballot_id: bytes
+    voter: bytes
+    order: tuple[int, int]
+    """(epoch, revision) of the statement."""
+    earlier: tuple[bytes, ...] = ()
+    """IDs of the voter's previous ballots."""
+
+
+@dataclass(frozen=True, slots=True)
+class BallotList:
+    """The ballots that one teller received in time."""
+
+    list_hash: bytes
+    """SHA-256 of the concatenated IDs."""
+    ids: tuple[bytes, ...]
+    """Sorted and unique."""
+
+
+@dataclass(frozen=True, slots=True)
+class BallotSelection:
+    """The ballots selected for a count."""
+
+    counted: tuple[BallotRef, ...]
+    """One per voter, sorted by member ID."""
+    equivocators: tuple[bytes, ...]
+    """Sorted IDs of voters with two different ballots of the same order, neither of which counts."""
+
+
+def make_ballot_ref(statement: SignedStatement) -> BallotRef:
+    """Return the metadata of a `ballot` statement."""
+    earlier = _split_ids(statement.fields.get("earlier", b""))
+    return BallotRef(statement.statement_id, statement.member_id, statement.order, earlier)
+
+
+def build_earlier_field(current: SignedStatement | None) -> bytes:
+    """Return the `earlier` field for a ballot that replaces `current`.
+
+    Without it the voter could lose their vote if the new ballot reaches only some tellers in time.
+    """
+    if current is None:
+        return b""
+    previous_ids: bytes = current.fields.get("earlier", b"")
+    return (current.statement_id + previous_ids)[: MAX_EARLIER_BALLOTS * ID_BYTES]
+
+
+def select_latest_ballot_ids(ballots: Iterable[BallotRef]) -> list[bytes]:
+    """Return the ID of each voter's latest ballot, or of all that tie for latest."""
+    by_voter: dict[bytes, list[BallotRef]] = {}
+    for ballot in ballots:
+        current = by_voter.get(ballot.voter)
+        if current is None or ballot.order > current[0].order:
+            by_voter[ballot.voter] = [ballot]
+        elif ballot.order == current[0].order:
+            current.append(ballot)
+    return [ballot.ballot_id for current in by_voter.values() for ballot in current]
+
+
+def make_ballot_list(ids: Iterable[bytes]) -> BallotList:
+    """Return the ballot list for the IDs, given in any order."""
+    ordered = sorted(set(ids))
+    return BallotList(hashlib.sha256(b"".join(ordered)).digest(), tuple(ordered))
+
+
+# Encoding
+
+
+def encode_list_parts(
+    ids: Iterable[bytes], bases: Iterable[BallotList] = (), *, poll: bytes, count_index: int
+) -> list[dict[str, Any]]:
+    """Return the fields of the `seen` statements that publish a list, in signing order.
+
+    A long list is sent as a diff against the closest of `bases` (other tellers' lists for the same count) if that fits
+    in one statement.
+    """
+    ballot_list = make_ballot_list(ids)
+    header = {"poll": poll, "moment": count_index, "whole": ballot_list.list_hash, "count": len(ballot_list.ids)}
+    if len(ballot_list.ids) > BALLOT_LIST_PART_IDS:
+        own_ids = set(ballot_list.ids)
+        changes = ((base.list_hash, own_ids.difference(base.ids), set(base.ids) - own_ids) for base in bases)
+        fitting = [diff for diff in changes if len(diff[1]) + len(diff[2]) <= BALLOT_LIST_PART_IDS]
+        if fitting:
+            base, added, removed = min(fitting, key=lambda diff: (len(diff[1]) + len(diff[2]), diff[0]))
+            change = {"ids": b"".join(sorted(added)), "base": base, "without": b"".join(sorted(removed))}
+            return [{**header, "part": 0, "parts": 1, **change}]
+    starts = range(0, max(len(ballot_list.ids), 1), BALLOT_LIST_PART_IDS)
+    return [
+        {
+            **header,
+            "part": part,
+            "parts": len(starts),
+            "ids": b"".join(ballot_list.ids[start : start + BALLOT_LIST_PART_IDS]),
+        }
+        for part, start in enumerate(starts)
+    ]
+
+
+def assemble_ballot_lists(statements: Iterable[SignedStatement], tellers: Collection[bytes]) -> dict[bytes, BallotList]:
+    """Return each teller's latest complete list from the `seen` statements of one count, in any order.
+
+    A teller has no list if parts are missing, the hash does not match or the base is unavailable; it must then
+    republish without a base. Statements from non-tellers are ignored.
+    """
+    latest: dict[tuple[bytes, int], SignedStatement] = {}
+    for statement in statements:
+        key = (statement.member_id, statement.fields["part"])
+        if statement.member_id in tellers and (key not in latest or _sort_key(statement) > _sort_key(latest[key])):
+            latest[key] = statement
+    by_teller: dict[bytes, list[SignedStatement]] = defaultdict(list)
+    for (teller, _), statement in sorted(latest.items()):
+        by_teller[teller].append(statement)
+    pending = {
+        teller: parts
+        for teller, teller_statements in by_teller.items()
+        if (parts := _get_complete_parts(teller_statements))
+    }
+    lists: dict[bytes, BallotList] = {}
+    ids_by_hash: dict[bytes | None, tuple[bytes, ...]] = {None: ()}
+    while ready := [teller for teller, parts in pending.items() if parts[0].get("base") in ids_by_hash]:
+        for teller in ready:
+            parts = pending.pop(teller)
+            ids = set(ids_by_hash[parts[0].get("base")]).difference(_split_ids(parts[0].get("without", b"")))
+            ballot_list = make_ballot_list(ids.union(*(_split_ids(part["ids"]) for part in parts)))
+            if ballot_list.list_hash == parts[0]["whole"] and len(ballot_list.ids) == parts[0]["count"]:
+                lists[teller] = ballot_list
+                ids_by_hash[ballot_list.list_hash] = ballot_list.ids
+    return lists
+
+
+def _sort_key(statement: SignedStatement) -> tuple[tuple[int, int], bytes]:
+    """Order one teller's statements. At equal revision the higher ID wins."""
+    return (statement.order, statement.statement_id)
+
+
+def _get_complete_parts(statements: list[SignedStatement]) -> list[dict[str, Any]]:
+    """Return the parts of the latest list in order, or an empty list if one is missing."""
+    last = max(statements, key=_sort_key).fields
+    matching = [
+        statement.fields
+        for statement in statements
+        if all(statement.fields[name] == last[name] for name in ("whole", "count", "parts"))
+    ]
+    parts = [part for part in matching if part["part"] < last["parts"]]
+    return parts if len(parts) == last["parts"] else []
+
+
+def _split_ids(joined: bytes) -> tuple[bytes, ...]:
+    return tuple(joined[start : start + ID_BYTES] for start in range(0, len(joined), ID_BYTES))
+
+
+# Selection
+
+
+def find_missing_ballots(ballot_list: BallotList, ballots: Mapping[bytes, BallotRef | None]) -> tuple[bytes, ...]:
+    """Return the IDs in the list that are not in `ballots`, in order.
+
+    They must be fetched before `select_ballots`. The leader omits lists whose ballots are unavailable.
+    """
+    return tuple(ballot_id for ballot_id in ballot_list.ids if ballot_id not in ballots)
+
+
+def select_ballots(
+    lists: Iterable[BallotList], ballots: Mapping[bytes, BallotRef | None], teller_count: int
+) -> BallotSelection:
+    """Return the ballots that count, given lists from a quorum of distinct tellers in any order.
+
+    `ballots` must contain every listed ID. A value of None marks an invalid ballot, which is ignored.
+    """
+    id_sets = [frozenset(entry.ids) for entry in lists]
+    list_counts = Counter(ballot_id for ids in id_sets for ballot_id in ids)
+    if not list_counts.keys() <= ballots.keys():
+        raise InternalError("a ballot that a list names is not there: ask `missing` first")
+    by_voter: dict[bytes, list[BallotRef]] = defaultdict(list)
+    for ballot in filter(None, map(ballots.get, sorted(list_counts))):
+        by_voter[ballot.voter].append(ballot)
+    needed = support_threshold(teller_count)
+    counted, equivocators = [], []
+    for voter, voter_ballots in sorted(by_voter.items()):
+        if len(voter_ballots) == 1:  # Fast path: no other ballot of this voter can add support.
+            counted += voter_ballots if list_counts[voter_ballots[0].ballot_id] >= needed else []
+            continue
+        supporting = _get_supporting_ballots(voter_ballots)
+        support = {
+            entry: sum(not ids.isdisjoint(supporter_ids) for ids in id_sets)
+            for entry, supporter_ids in supporting.items()
+        }
+        order = max((entry.order for entry in voter_ballots if support[entry.ballot_id] >= needed), default=None)
+        highest = [entry for entry in voter_ballots if entry.order == order]
+        if len(highest) == 1:
+            counted += highest
+        elif highest:
+            equivocators.append(voter)
+    return BallotSelection(tuple(counted), tuple(equivocators))
+
+
+def _get_supporting_ballots(ballots: list[BallotRef]) -> dict[bytes, list[bytes]]:
+    """Map each of a voter's ballots to those that support it: itself and later ones that reference it.
+
+    Runs in linear time, because a Byzantine teller may list thousands of ballots from one voter.
+    """
+    supporters = {ballot.ballot_id: [ballot.ballot_id] for ballot in ballots}
+    orders = {ballot.ballot_id: ballot.order for ballot in ballots}
+    for ballot in ballots:
+        for earlier_id in ballot.earlier:
+            if earlier_id in supporters and orders[earlier_id] < ballot.order:
+                supporters[earlier_id].append(ballot.ballot_id)
+    return supporters
+
+
+def support_threshold(teller_count: int) -> int:
+    """Return f + 1, the number of tellers that includes at least one honest one."""
+    return (teller_count - 1) // 3 + 1
+
+
+def hash_ballots(ballots: Iterable[BallotRef]) -> bytes:
+    """Return the SHA-256 of the ballot IDs concatenated in voter order, to which a count commits."""
+    ordered = sorted(ballots, key=lambda ballot: ballot.voter)
+    return hashlib.sha256(b"".join(ballot.ballot_id for ballot in ordered)).digest()

@@ -1,0 +1,207 @@
+"""Validation of blocks and finality certificates.
+
+A block that changes the tellers ends their epoch. Only empty blocks may follow it until it is finalized; the new
+tellers then continue from it. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+from coopnode.protocol.crypto.identity import IdentityStatement
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import actions as governance_actions
+from coopnode.protocol.governance import parameters, scheduled_effects
+from coopnode.protocol.governance.actions import Action
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.blocks import Block, FinalityCertificate
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.state import DORMANT, CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_CLOCK_SKEW_MS, RECONVENE_EPOCH_GAP
+
+
+def validate_block(block: Block, before: CoopState, base_state: CoopState, block_context: BlockContext) -> CoopState:
+    """Validate a block against its parent's state `before` and return the resulting state.
+
+    `base_state` is the latest finalized state, whose tellers sign. Raises ProtocolError (wrong_slot, wrong_parent,
+    wrong_secretary, wrong_time, bad_act, wrong_state), or for an invalid signature or action.
+    """
+    if block.teller_epoch != base_state.teller_epoch or block.slot <= before.slot:
+        raise ProtocolError(
+            RejectionReason.WRONG_SLOT, f"a later slot than {before.slot} of term {base_state.teller_epoch} is due"
+        )
+    if block.parent != before.block_id:
+        raise ProtocolError(RejectionReason.WRONG_PARENT, "the page does not follow the one that it names")
+    if block.leader != base_state.get_leader(block.slot):
+        raise ProtocolError(RejectionReason.WRONG_SECRETARY, "another member is the secretary of this slot")
+    if block.time_ms < before.time_ms:
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the page is dated before its parent")
+    before.verify_statement(block.statement, block_context.get_identity)
+    after = execute_block(before, base_state, block.slot, block.time_ms, block.actions, block_context)
+    if after.state_hash != block.state_hash:
+        raise ProtocolError(RejectionReason.WRONG_STATE, "the acts of the page do not lead to the state that it states")
+    return replace(after, block_id=block.block_id)
+
+
+def check_block_time(block: Block, now_ms: int) -> None:
+    """Raise ProtocolError (wrong_time) if the block is over 5 minutes ahead of our clock. Check before voting."""
+    if block.time_ms > now_ms + MAX_CLOCK_SKEW_MS:
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the page is dated ahead of this node's clock")
+
+
+def execute_block(
+    before: CoopState,
+    base_state: CoopState,
+    slot: int,
+    time_ms: int,
+    actions: Sequence[Action],
+    block_context: BlockContext,
+) -> CoopState:
+    """Apply scheduled effects and `actions`. The returned state still has the parent's block ID.
+
+    Raises ProtocolError for an invalid action, or (bad_act) for any action during a teller change.
+    """
+    state = replace(before, slot=slot, time_ms=time_ms, new_identity_statements=())
+    if has_teller_change(before, base_state):
+        if actions:
+            raise ProtocolError(
+                RejectionReason.BAD_ACT, "the tellers have changed: until that is official only empty pages follow"
+            )
+        return state
+    after = governance_actions.apply_actions(actions, scheduled_effects.begin_block(state), block_context)
+    return after if after.tellers == base_state.tellers else replace(after, teller_epoch=base_state.teller_epoch + 1)
+
+
+def has_teller_change(state: CoopState, base_state: CoopState) -> bool:
+    """Return whether the tellers have changed since `base_state`."""
+    return state.teller_epoch != base_state.teller_epoch
+
+
+def build_block(
+    before: CoopState,
+    base_state: CoopState,
+    slot: int,
+    actions: Sequence[Action],
+    time_ms: int,
+    block_context: BlockContext,
+) -> dict[str, Any]:
+    """Return the fields of a block proposal, for the leader to sign as a statement of kind `page`.
+
+    The block is never dated before its parent. Raises ProtocolError for an invalid action.
+    """
+    time_ms = max(time_ms, before.time_ms)
+    return {
+        "teller_epoch": base_state.teller_epoch,
+        "slot": slot,
+        "parent": before.block_id,
+        "time_ms": time_ms,
+        "acts": list(actions),
+        "state": execute_block(before, base_state, slot, time_ms, actions, block_context).state_hash,
+    }
+
+
+def verify_certificate(certificate: FinalityCertificate, before: CoopState, block_context: BlockContext) -> CoopState:
+    """Verify a finality certificate and return the resulting state.
+
+    Empty blocks after a teller change only serve to finalize it and do not affect the result. Raises ProtocolError
+    (not_enough_finals), or for an invalid block, vote or reconvene call.
+    """
+    block_context = block_context.for_finalized_blocks()
+    state = after = base_state = before
+    reconvene_index = find_reconvene_index(certificate)
+    if reconvene_index == len(certificate.blocks):
+        raise ProtocolError(RejectionReason.WRONG_PARENT, "nobody has gone on after the page that the calls name")
+    new_identities: list[tuple[bytes, IdentityStatement]] = []
+    for index, block in enumerate(certificate.blocks):
+        if index == reconvene_index:
+            state = after = base_state = apply_reconvene(state, certificate.calls, block.time_ms, block_context)
+        state = validate_block(block, state, base_state, block_context)
+        block_context = block_context.with_block_identities(state)
+        if not has_teller_change(after, base_state):
+            after = state
+            new_identities.extend(state.new_identity_statements)
+    signers = set()
+    for final in certificate.finals:
+        verify_final_vote(final, certificate.blocks[-1], base_state, block_context)
+        signers.add(final.member_id)
+    needed = quorum_size(len(base_state.tellers))
+    if len(signers) < needed:
+        raise ProtocolError(
+            RejectionReason.NOT_ENOUGH_FINALS, f"{len(signers)} tellers have signed the page, {needed} are needed"
+        )
+    return replace(after, new_identity_statements=tuple(new_identities))
+
+
+def find_reconvene_index(certificate: FinalityCertificate) -> int | None:
+    """Return the index of the first block by replacement tellers, or None if there are no reconvene calls.
+
+    Blocks notarized by the old tellers may precede it; the calls name the last of those.
+    """
+    if not certificate.calls:
+        return None
+    parent_id = certificate.calls[0].fields["parent"]
+    return next((index for index, block in enumerate(certificate.blocks, 1) if block.block_id == parent_id), 0)
+
+
+def trim_certificate(certificate: FinalityCertificate, state: CoopState) -> FinalityCertificate | None:
+    """Return the part of a certificate after the latest block of `state`, or None if nothing is new.
+
+    Nodes receive final votes at different times, so they split the same chain into different certificates.
+    """
+    indexes = [index for index, block in enumerate(certificate.blocks, 1) if block.block_id == state.block_id]
+    if not indexes:
+        return certificate if certificate.blocks[0].slot > state.slot else None
+    remaining = certificate.blocks[indexes[0] :]
+    parent_ids = {state.block_id, *(block.block_id for block in remaining)}
+    calls = tuple(call for call in certificate.calls if call.fields["parent"] in parent_ids)
+    if not remaining or (not calls and remaining[0].teller_epoch != state.teller_epoch):
+        return None  # Only the empty blocks that finalized a teller change remain.
+    return replace(certificate, blocks=remaining, calls=calls)
+
+
+def verify_final_vote(final: SignedStatement, block: Block, base_state: CoopState, block_context: BlockContext) -> None:
+    """Verify a final vote for `block`. Raises ProtocolError (wrong_slot, not_entitled) or for a bad signature."""
+    target = (final.fields["teller_epoch"], final.fields["slot"], final.fields["page"])
+    if target != (block.teller_epoch, block.slot, block.block_id):
+        raise ProtocolError(RejectionReason.WRONG_SLOT, "the final belongs to another page")
+    if final.member_id not in base_state.tellers:
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "a final counts only from a teller")
+    base_state.verify_statement(final, block_context.get_identity)
+
+
+def apply_reconvene(
+    before: CoopState, calls: Sequence[SignedStatement], time_ms: int, block_context: BlockContext
+) -> CoopState:
+    """Return the state after more than two thirds of the active members replace unresponsive tellers.
+
+    `calls` must name the block of `before`. Members who did not call become dormant. Raises ProtocolError
+    (wrong_parent, not_entitled, not_enough_finals, wrong_time), or for an invalid signature.
+    """
+    call_times_ms: dict[bytes, int] = {}
+    for call in calls:
+        if call.fields["parent"] != before.block_id:
+            raise ProtocolError(RejectionReason.WRONG_PARENT, "a call to reconvene names another page")
+        if not before.is_active(call.member_id):
+            raise ProtocolError(RejectionReason.NOT_ENTITLED, "only active members can reconvene the co-op")
+        before.verify_statement(call, block_context.get_identity)
+        # A call cannot be older than the block that it names.
+        call_times_ms[call.member_id] = max(call.fields["said_ms"], call_times_ms.get(call.member_id, before.time_ms))
+    needed = reconvene_quorum_size(len(before.active))
+    if len(call_times_ms) < needed:
+        raise ProtocolError(
+            RejectionReason.NOT_ENOUGH_FINALS, f"{len(call_times_ms)} members call to reconvene, {needed} are needed"
+        )
+    ready_ms = sorted(call_times_ms.values())[needed - 1] + parameters.get_int_parameter(before.policy, "reconvene_ms")
+    if time_ms < ready_ms:
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the old tellers have not had their time to come back")
+    absent = (before.members[member_id] for member_id in before.active if member_id not in call_times_ms)
+    state = before.with_members(replace(entry, status=DORMANT, since_slot=before.slot) for entry in absent)
+    return replace(state.with_elected((), 0), teller_epoch=before.teller_epoch + RECONVENE_EPOCH_GAP)
+
+
+def reconvene_quorum_size(active_count: int) -> int:
+    """Return the number of calls required: more than two thirds, or two of three."""
+    return 2 if active_count == 3 else active_count * 2 // 3 + 1

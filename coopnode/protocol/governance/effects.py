@@ -1,0 +1,232 @@
+"""Proposal effects, each with its fields, class of decision, validation and state change.
+
+A passed proposal is enacted automatically when its timelock ends: every node derives both the result and the effect
+from the same blocks. See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import charter, member_status, parameters
+from coopnode.protocol.governance.blocks import validate_policy_value
+from coopnode.protocol.governance.polls import PollState
+from coopnode.protocol.governance.state import CoopState, PolicyEntry
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_NAME_BYTES, MAX_OPTIONS, MAX_POLICY_PARAMETERS, MAX_PRICE_MINOR
+
+TELLERS_OFFICE = "tellers"
+"""The office whose holders validate blocks."""
+MOTION, MEDIAN = "yes_no", "number"
+EffectFields = Mapping[str, Any]
+_MEMBER = validation.binary(MEMBER_ID_BYTES)
+
+
+@dataclass(frozen=True, slots=True)
+class EffectDefinition:
+    """Definition of one type of proposal effect."""
+
+    fields: dict[str, validation.FieldValidator]
+    decision: str | Callable[[EffectFields], str]
+    """Class of decision, or a function that derives it from the fields."""
+    enact: Callable[[EffectFields, PollState, CoopState], CoopState]
+    check: Callable[[EffectFields, SignedStatement, CoopState], None] | None = None
+    """Validates the effect against the state, both before the poll opens and before it is enacted."""
+    methods: tuple[str, ...] = (MOTION,)
+    """Allowed voting methods; empty allows any."""
+
+
+def get_effect_definition(proposal: SignedStatement) -> EffectDefinition:
+    """Return the proposal's effect definition. Raises ProtocolError (unknown_effect, wrong_shape, out_of_range)."""
+    fields = proposal.fields["effect"]
+    definition = EFFECTS.get(fields["what"])
+    if definition is None:
+        raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"an effect {fields['what']!a} is not known here")
+    validation.check_fields(fields, {"what": validation.text(1, 32), **definition.fields})
+    return definition
+
+
+def check_effect(proposal: SignedStatement, state: CoopState) -> str:
+    """Check that the proposal could be enacted in this state and return its class of decision.
+
+    Raises ProtocolError (unknown_effect, wrong_method, out_of_range, not_member, not_entitled, bad_act).
+    """
+    definition, fields = get_effect_definition(proposal), proposal.fields["effect"]
+    if definition.methods and proposal.fields["method"] not in definition.methods:
+        raise ProtocolError(RejectionReason.WRONG_METHOD, f"this is decided by: {', '.join(definition.methods)}")
+    if definition.check is not None:
+        definition.check(fields, proposal, state)
+    return definition.decision if isinstance(definition.decision, str) else definition.decision(fields)
+
+
+def get_ballot_range(proposal: SignedStatement, state: CoopState) -> tuple[int, int]:
+    """Return the lowest and highest number allowed on a ballot, or (0, 0) for non-numeric polls."""
+    if proposal.fields["method"] != MEDIAN:
+        return 0, 0
+    if proposal.fields["effect"]["what"] == "number":
+        return parameters.get_allowed_range(state.policy, proposal.fields["effect"]["name"])
+    return -(2**53), 2**53
+
+
+def enact_poll(poll: PollState, state: CoopState) -> CoopState:
+    """Return the state after a passed poll takes effect. Raises ProtocolError if it no longer can."""
+    check_effect(poll.proposal, state)
+    return get_effect_definition(poll.proposal).enact(poll.effect, poll, state)
+
+
+# Policy and charter
+
+
+def _check_set(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    parameters.check_parameter_value(state.policy, effect["name"], effect["value"])
+    _check_policy_capacity(effect["name"], state)
+
+
+def _check_number(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    parameters.get_allowed_range(state.policy, effect["name"])
+    _check_policy_capacity(effect["name"], state)
+
+
+def _check_policy_capacity(name: str, state: CoopState) -> None:
+    if name not in state.standing and len(state.standing) >= MAX_POLICY_PARAMETERS:
+        raise ProtocolError(
+            RejectionReason.OUT_OF_RANGE, f"the policy has {MAX_POLICY_PARAMETERS} standing values already"
+        )
+
+
+def _check_rule(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    charter.validate_charter({effect["decision"]: effect["rule"]}, "rule")
+
+
+def _set_policy_value(state: CoopState, name: str, value: parameters.PolicyValue) -> CoopState:
+    return replace(state, standing={**state.standing, name: PolicyEntry(value, state.slot, state.time_ms)})
+
+
+def _enact_set(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    return _set_policy_value(state, effect["name"], effect["value"])
+
+
+def _enact_number(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    """Set the parameter, clamped to one step from its current value, which other polls may have changed."""
+    low, high = parameters.get_allowed_range(state.policy, effect["name"])
+    return _set_policy_value(state, effect["name"], min(max(poll.chosen[0], low), high))
+
+
+def _enact_rule(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    return replace(state, charter={**state.charter, effect["decision"]: charter.parse_rule(effect["rule"])})
+
+
+# Offices
+
+
+def _check_elect(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    candidates = effect["candidates"]
+    if len(candidates) != len(proposal.fields["options"]) or len(set(candidates)) != len(candidates):
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "each option of an election is one candidate")
+    if not any(map(state.is_active, candidates)):
+        raise ProtocolError(RejectionReason.NOT_MEMBER, "none of the candidates is an active member")
+
+
+def _enact_elect(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    chosen = [effect["candidates"][option] for option in poll.chosen]
+    until_ms = state.time_ms + effect["term_ms"]
+    if effect["office"] == TELLERS_OFFICE:
+        return state.with_elected(chosen, until_ms)
+    holders = dict(state.offices.get(effect["office"], ()))
+    holders.update((member_id, until_ms) for member_id in chosen if state.is_active(member_id))
+    return _set_office_holders(state, effect["office"], holders)
+
+
+def _check_recall(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    office, member_id = effect["office"], effect["member"]
+    if member_id not in (state.elected if office == TELLERS_OFFICE else dict(state.offices.get(office, ()))):
+        raise ProtocolError(RejectionReason.BAD_ACT, "the member does not hold this office")
+
+
+def _enact_recall(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    if effect["office"] == TELLERS_OFFICE:
+        return state.without_elected(effect["member"])
+    holders = dict(state.offices[effect["office"]])
+    del holders[effect["member"]]
+    return _set_office_holders(state, effect["office"], holders)
+
+
+def _set_office_holders(state: CoopState, office: str, holders: dict[bytes, int]) -> CoopState:
+    offices = {**state.offices, office: tuple(sorted(holders.items()))}
+    if not holders:
+        del offices[office]
+    return replace(state, offices=offices)
+
+
+def _enact_resolution(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    """Leave the state unchanged. The recorded outcome is the only effect."""
+    return state
+
+
+_OFFICE = validation.text(1, MAX_NAME_BYTES)
+EFFECTS: dict[str, EffectDefinition] = {
+    "resolve": EffectDefinition({}, charter.ORDINARY, _enact_resolution, methods=()),
+    "set": EffectDefinition(
+        {"name": validation.text(1, 64), "value": validate_policy_value},
+        lambda effect: parameters.get_decision_class(effect["name"]),
+        _enact_set,
+        _check_set,
+    ),
+    "number": EffectDefinition(
+        {"name": validation.text(1, 64)},
+        lambda effect: parameters.get_decision_class(effect["name"]),
+        _enact_number,
+        _check_number,
+        (MEDIAN,),
+    ),
+    "rule": EffectDefinition(
+        {"decision": validation.one_of(*charter.DEFAULT_RULES), "rule": validation.tuple_of(*charter.RULE_FIELDS)},
+        charter.CHARTER,
+        _enact_rule,
+        _check_rule,
+    ),
+    "elect": EffectDefinition(
+        {
+            "office": _OFFICE,
+            "candidates": validation.array(_MEMBER, 1, MAX_OPTIONS),
+            "term_ms": validation.integer(charter.SECOND_MS, 10 * 366 * charter.DAY_MS),
+        },
+        charter.ELECTION,
+        _enact_elect,
+        _check_elect,
+        ("ranked", "approval", "score", "star"),
+    ),
+    "recall": EffectDefinition({"office": _OFFICE, "member": _MEMBER}, charter.RECALL, _enact_recall, _check_recall),
+    "spend": EffectDefinition(
+        {
+            "amount_minor": validation.integer(1, MAX_PRICE_MINOR),
+            "currency": validation.text(3, 3),
+            "to": validation.text(1, MAX_NAME_BYTES),
+        },
+        charter.SPENDING,
+        _enact_resolution,
+    ),
+    "admit": EffectDefinition(
+        member_status.ADMIT_FIELDS, charter.ADMISSION, member_status.enact_admit, member_status.check_admit
+    ),
+    "suspend": EffectDefinition(
+        member_status.SUSPEND_FIELDS, charter.SUSPENSION, member_status.enact_suspend, member_status.check_suspend
+    ),
+    "expel": EffectDefinition(
+        {"member": _MEMBER}, charter.EXPULSION, member_status.enact_expel, member_status.check_expel
+    ),
+    "appeal": EffectDefinition(
+        {"poll": validation.binary(32)}, charter.APPEAL, member_status.enact_appeal, member_status.check_appeal
+    ),
+    "reinstate": EffectDefinition(
+        {"member": _MEMBER}, charter.ADMISSION, member_status.enact_reinstate, member_status.check_reinstate
+    ),
+    "rekey": EffectDefinition(
+        member_status.REKEY_FIELDS, charter.ADMISSION, member_status.enact_rekey, member_status.check_rekey
+    ),
+}

@@ -1,0 +1,181 @@
+"""Poll effects on members: admit, suspend, expel, reinstate, appeal and replace a key.
+
+A passed expulsion suspends the member until it takes effect. During that time they may appeal, and an open appeal
+delays the expulsion. See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, IdentityStatement
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance.admission import admit_member, verify_application
+from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.governance.polls import PollResult, PollState
+from coopnode.protocol.governance.state import ACTIVE, DORMANT, EXPELLED, NEWCOMER, CoopState
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_SIGNED_BYTES
+
+EffectFields = Mapping[str, Any]
+_MEMBER = validation.binary(MEMBER_ID_BYTES)
+ADMIT_FIELDS: dict[str, validation.FieldValidator] = {"application": validation.blob(65, MAX_SIGNED_BYTES)}
+SUSPEND_FIELDS: dict[str, validation.FieldValidator] = {
+    "member": _MEMBER,
+    "for_ms": validation.integer(1, 180 * DAY_MS),
+}
+REKEY_FIELDS: dict[str, validation.FieldValidator] = {
+    "member": _MEMBER,
+    "statement": validation.blob(65, MAX_SIGNED_BYTES),
+}
+
+
+def check_admit(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    """Raise ProtocolError if the application is invalid."""
+    verify_application(effect["application"], state)
+
+
+def enact_admit(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    """Admit the applicant with the proposer as sponsor."""
+    newcomer, application = verify_application(effect["application"], state)
+    return admit_member(state, newcomer, application, poll.proposal.member_id)
+
+
+def check_suspend(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    """Require a member who is not the only voter. Raises ProtocolError (not_member, bad_act)."""
+    _check_not_last_voter(effect["member"], state)
+
+
+def enact_suspend(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    """Suspend the member, without shortening an existing suspension."""
+    entry = state.require_member(effect["member"])
+    until_ms = max(state.time_ms + effect["for_ms"], entry.suspended_until_ms)
+    return state.with_member(replace(entry, suspended_until_ms=until_ms))
+
+
+def check_expel(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    """Require a member who is not the only voter. Raises ProtocolError (not_member, bad_act)."""
+    _check_not_last_voter(effect["member"], state)
+
+
+def _check_not_last_voter(member_id: bytes, state: CoopState) -> None:
+    state.require_member(member_id)
+    if state.active == (member_id,):
+        raise ProtocolError(RejectionReason.BAD_ACT, "nobody else has a vote: no page could ever be written again")
+
+
+def enact_expel(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    """Mark the member as expelled. The entry is kept to verify their past statements."""
+    return state.with_member(
+        replace(state.require_member(effect["member"]), status=EXPELLED, suspended_until_ms=0, since_slot=state.slot)
+    )
+
+
+def suspend_pending_expulsion(poll: PollState, state: CoopState) -> CoopState:
+    """Suspend the target of a passed expulsion until it takes effect, unless they are the only voter."""
+    if poll.effect["what"] != "expel" or poll.enact_at_ms is None:
+        return state
+    entry = state.members[poll.effect["member"]]
+    if not entry.is_current or state.active == (entry.member_id,):
+        return state
+    return state.with_member(replace(entry, suspended_until_ms=max(poll.enact_at_ms, entry.suspended_until_ms)))
+
+
+def get_pending_expulsions(state: CoopState) -> frozenset[bytes]:
+    """Return the IDs of members whose expulsion has passed but is not yet in effect."""
+    expulsions = [
+        poll for poll in state.polls.values() if poll.effect["what"] == "expel" and poll.enact_at_ms is not None
+    ]
+    return frozenset(poll.effect["member"] for poll in expulsions)
+
+
+def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    """Require a suspended, associate or former member with no pending expulsion (else bad_act)."""
+    entry = state.members.get(effect["member"])
+    if entry is None or (entry.status in (ACTIVE, NEWCOMER, DORMANT) and not entry.suspended_until_ms):
+        raise ProtocolError(RejectionReason.BAD_ACT, "there is nothing that a vote could give the member back")
+    if entry.member_id in get_pending_expulsions(state):
+        raise ProtocolError(RejectionReason.BAD_ACT, "only an appeal can lift an expulsion that is carried")
+
+
+def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    """End a suspension or, if there is none, make the associate or former member a newcomer."""
+    entry = state.members[effect["member"]]
+    if entry.suspended_until_ms:
+        return state.with_member(replace(entry, suspended_until_ms=0))
+    return state.with_member(
+        replace(
+            entry,
+            status=NEWCOMER,
+            sponsor=poll.proposal.member_id,
+            since_slot=state.slot,
+            since_ms=state.time_ms,
+            absent_since_ms=0,
+        )
+    )
+
+
+def check_appeal(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    """Require a pending expulsion of the proposer. Raises ProtocolError (bad_act, not_entitled)."""
+    poll = state.polls.get(effect["poll"])
+    if poll is None or poll.effect["what"] != "expel" or poll.enact_at_ms is None:
+        raise ProtocolError(
+            RejectionReason.BAD_ACT, "an appeal is against an expulsion that is carried and not yet in force"
+        )
+    if poll.effect["member"] != proposal.member_id:
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the member concerned can appeal")
+    if any(appeal.proposal.statement_id != proposal.statement_id for appeal in get_open_appeals(poll, state)):
+        raise ProtocolError(RejectionReason.BAD_ACT, "there is an appeal already")
+
+
+def get_open_appeals(poll: PollState, state: CoopState) -> list[PollState]:
+    """Return the open appeals against a poll, which prevent it from taking effect."""
+    return [
+        other
+        for other in state.polls.values()
+        if other.effect["what"] == "appeal" and other.effect["poll"] == poll.poll_id
+    ]
+
+
+def enact_appeal(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    """Void the expulsion and lift the suspension, unless another expulsion is pending."""
+    expulsion = state.polls[effect["poll"]]
+    entry = state.require_member(expulsion.effect["member"])
+    after = state.with_outcome(expulsion, PollResult.VOID)
+    if entry.member_id in get_pending_expulsions(after):
+        return after
+    return after.with_member(replace(entry, suspended_until_ms=0))
+
+
+def check_rekey(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
+    """Require a successor of the recorded identity statement, signed by any key (else not_successor)."""
+    _decode_rekey_statement(effect, state)
+
+
+def enact_rekey(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
+    """Record the key change. The vote authorizes an otherwise unauthorized signer or resolves a fork."""
+    return record_key_change(state, effect["member"], [_decode_rekey_statement(effect, state)])
+
+
+def _decode_rekey_statement(effect: EffectFields, state: CoopState) -> IdentityStatement:
+    entry = state.require_member(effect["member"])
+    statement = identity.decode_identity_statement(effect["statement"])
+    if statement.prev != entry.identity_id or statement.epoch <= entry.epoch:
+        raise ProtocolError(
+            RejectionReason.NOT_SUCCESSOR, "the key change does not follow the identity statement on record"
+        )
+    return statement
+
+
+def record_key_change(state: CoopState, member_id: bytes, log: list[IdentityStatement]) -> CoopState:
+    """Return the state with the last statement of `log` recorded, overriding any conflicting fork."""
+    last = log[-1]
+    entry = replace(state.members[member_id], identity_id=last.statement_id, key=last.key, epoch=last.epoch)
+    return replace(
+        state.with_member(entry),
+        new_identity_statements=(*state.new_identity_statements, *((member_id, statement) for statement in log)),
+    )

@@ -1,0 +1,88 @@
+"""Offer proofs, which let a buyer verify a listing from the co-op ID alone.
+
+A state proof establishes the seller's membership and key; Merkle proofs establish the records that the seller signed.
+Neither the relaying node nor the seller is trusted. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog import proved_records, records
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.proved_records import ProvedRecord
+from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import state_proofs
+from coopnode.protocol.governance.state import MemberEntry
+from coopnode.protocol.governance.state_proofs import VerifiedState
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES, STREAM_PUBLIC
+
+_BYTES = validation.blob(1, MAX_MESSAGE_BYTES)
+OFFER_PROOF_FIELDS: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("v", validation.integer(1, 1)),
+    ("records", _BYTES),
+    ("extract", _BYTES),
+)
+"""Top-level fields. A bare state proof has more, which tells the two formats apart."""
+
+
+@dataclass(frozen=True, slots=True)
+class VerifiedOffer:
+    """A listing proved to be signed by its seller. Show its age: a newer version may exist."""
+
+    state: VerifiedState
+    seller: MemberEntry
+    sku: str
+    head: SignedHead
+    listing: bytes | None
+    """Encoded listing record, or None if the seller has no such listing."""
+    stock: bytes | None
+    """Encoded stock record for the default location, or None."""
+    profile: bytes | None
+
+
+def encode_offer_proof(rows: Sequence[ProvedRecord], state_proof: bytes) -> bytes:
+    """Encode an offer proof from the proved records and a state proof of the seller's entry."""
+    return encode([1, proved_records.encode_proved_records(1, rows), state_proof])
+
+
+def verify_offer_proof(data: bytes, coop_id: bytes | None) -> VerifiedOffer:
+    """Verify an offer proof against `coop_id`, or against the proof's own ID if it is None.
+
+    Raises ProtocolError (proof_mismatch, not_member, unknown_author), or if a contained proof or head is invalid.
+    """
+    _, packed, state_proof = validation.check_row(decode(data, MAX_MESSAGE_BYTES), OFFER_PROOF_FIELDS)
+    rows = proved_records.decode_proved_records(packed).rows
+    for row in rows:
+        row.verify()
+    listing, stock, profile = (_find_record(rows, collection) for collection in (LISTING, STOCK, PROFILE))
+    if listing is None or stock is None:
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "listing or stock is missing")
+    seller_id = listing.head.stream.member_id
+    is_same_listing = listing.head.head_id == stock.head.head_id and stock.key == listing.key + b"\0"
+    if not is_same_listing or any(row.head.stream != (seller_id, STREAM_PUBLIC) for row in rows):
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the records do not belong together")
+    sku, _ = records.split_stock_key(stock.key)
+
+    state = state_proofs.verify_state_proof(state_proof, coop_id)
+    seller = state.get_member(seller_id)
+    if seller is None or not seller.is_current or seller.suspended_until_ms:
+        raise ProtocolError(
+            RejectionReason.NOT_MEMBER, "the seller does not belong to the co-op" if seller is None else seller.status
+        )
+    identity = state.get_identity(seller_id)
+    if identity is None:
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the extract does not say how the seller signs")
+    for head in {row.head.head_id: row.head for row in rows}.values():
+        catalog_head.verify_head(head, state.coop_id, identity)
+    profile_value = None if profile is None else profile.value
+    return VerifiedOffer(state, seller, sku, listing.head, listing.value, stock.value, profile_value)
+
+
+def _find_record(rows: Sequence[ProvedRecord], collection: str) -> ProvedRecord | None:
+    return next((row for row in rows if row.collection == collection), None)

@@ -1,0 +1,251 @@
+"""Polls: their fixed parameters, ballot validation and the transitions after a count.
+
+Later changes to the roster, charter or policy do not affect an open poll. The same counting code gives a provisional
+tally of a node's ballots and the official tally of those named by a block. See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import tally
+from coopnode.protocol.governance.charter import VotingRule
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.governance.tally import CountResult, PollQuestion
+
+BASIS_POINTS = 10_000
+
+
+class PollResult(StrEnum):
+    """How a poll ended."""
+
+    PASSED = "carried"
+    """Passed and took effect."""
+    REJECTED = "rejected"
+    NO_QUORUM = "no_quorum"
+    VOID = "void"
+    """Passed, but could no longer take effect or was overturned on appeal."""
+
+
+class InterimResult(NamedTuple):
+    """Summary of a poll's latest official count."""
+
+    has_quorum: bool
+    is_passed: bool
+    chosen: tuple[int, ...]
+    voters: int
+
+
+@dataclass(frozen=True)
+class PollState:
+    """A poll that is open, or has passed and is waiting for its timelock."""
+
+    proposal: SignedStatement
+    decision: str
+    """Class of decision, as defined by the charter."""
+    rule: VotingRule
+    slot: int
+    """Slot of the block that opened the poll."""
+    opens_at_ms: int
+    closes_at_ms: int
+    extension_ms: int
+    """If the result changes within this period before closing, the poll is extended by it. 0 disables this."""
+    voters: tuple[bytes, ...]
+    """Sorted IDs of the members eligible to vote on the record date."""
+    tie_break_order: tuple[int, ...]
+    """Option indexes in tie-break order, drawn when the poll opened."""
+    low: int = 0
+    high: int = 0
+    count_index: int = 0
+    """Number of official counts so far."""
+    last_count: InterimResult | None = None
+    is_extended: bool = False
+    is_reopened: bool = False
+    enact_at_ms: int | None = None
+    """When the poll takes effect; None until it has passed."""
+    chosen: tuple[int, ...] = ()
+
+    @property
+    def poll_id(self) -> bytes:
+        """The 32-byte ID of the proposal."""
+        return self.proposal.statement_id
+
+    @property
+    def effect(self) -> dict[str, Any]:
+        """The effect that the proposal enacts."""
+        effect: dict[str, Any] = self.proposal.fields["effect"]
+        return effect
+
+    @cached_property
+    def question(self) -> PollQuestion:
+        """The parameters passed to the voting method."""
+        fields = self.proposal.fields
+        return PollQuestion(
+            fields["method"],
+            len(fields["options"]),
+            fields["seats"],
+            self.tie_break_order,
+            self.rule.threshold_bp,
+            self.low,
+            self.high,
+        )
+
+    @cached_property
+    def electorate(self) -> frozenset[bytes]:
+        """The eligible voters as a set."""
+        return frozenset(self.voters)
+
+    @property
+    def quorum(self) -> int:
+        """Required number of voters including abstentions; at least one."""
+        return max(1, -(-len(self.voters) * self.rule.quorum_bp // BASIS_POINTS))
+
+    @property
+    def is_interim_count(self) -> bool:
+        """Whether the next count is an interim one before closing, used to detect a late change of result."""
+        is_allowed = self.count_index == 0 and self.extension_ms > 0 and not self.proposal.fields["hidden"]
+        return is_allowed and self.closes_at_ms - self.extension_ms > self.opens_at_ms
+
+    @property
+    def due_ms(self) -> int | None:
+        """When the next count is due, or None once the poll has passed."""
+        if self.enact_at_ms is not None:
+            return None
+        return self.closes_at_ms - self.extension_ms if self.is_interim_count else self.closes_at_ms
+
+    @property
+    def row(self) -> tuple[bytes, bytes]:
+        """The poll's key and encoded value in the state trie."""
+        return b"poll/" + self.poll_id, encode(self.to_row())
+
+    def to_row(self) -> list[Any]:
+        """Return the poll's fields in their state encoding order."""
+        return [
+            self.proposal.signed.to_bytes(),
+            self.decision,
+            self.rule.to_row(),
+            self.slot,
+            self.opens_at_ms,
+            self.closes_at_ms,
+            self.extension_ms,
+            b"".join(self.voters),
+            list(self.tie_break_order),
+            [self.low, self.high],
+            self.count_index,
+            None
+            if self.last_count is None
+            else [*self.last_count[:2], list(self.last_count.chosen), self.last_count.voters],
+            self.is_extended,
+            self.is_reopened,
+            self.enact_at_ms,
+            list(self.chosen),
+        ]
+
+
+@dataclass(frozen=True, slots=True)
+class PollTally:
+    """A provisional or official count with its quorum."""
+
+    count: CountResult
+    eligible_count: int
+    quorum: int
+    equivocator_count: int = 0
+    """Voters with two different ballots at the same (epoch, revision), neither of which counts."""
+
+    @property
+    def has_quorum(self) -> bool:
+        """Whether the quorum is reached."""
+        return self.count.voters >= self.quorum
+
+    @property
+    def is_passed(self) -> bool:
+        """Whether the quorum is reached and the count has a winner."""
+        return self.has_quorum and self.count.passed
+
+
+def draw_tie_break_order(seed: bytes, option_count: int) -> tuple[int, ...]:
+    """Return the option indexes in tie-break order.
+
+    `seed` is the ID of the parent of the opening block, which is public and not chosen by any candidate.
+    """
+    return tuple(
+        sorted(range(option_count), key=lambda option: hashlib.sha256(seed + option.to_bytes(4, "big")).digest())
+    )
+
+
+def check_ballot(ballot: SignedStatement, poll: PollState) -> None:
+    """Validate a ballot against its poll. Raises ProtocolError (not_entitled, wrong_choice)."""
+    if ballot.member_id not in poll.electorate:
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only those on the roster at the record date may vote")
+    tally.check_choice(poll.question, ballot.fields["choice"])
+
+
+def check_count_plausible(count: CountResult, poll: PollState) -> None:
+    """Raise ProtocolError (wrong_count) for a result that no set of ballots could produce.
+
+    Nodes without the ballots trust a signed count, so it must at least be safe to process.
+    """
+    question, chosen = poll.question, count.chosen
+    possible = range(poll.low, poll.high + 1) if question.method == "number" else range(question.option_count)
+    if (
+        len(chosen) > min(question.seats, len(set(chosen)))
+        or any(value not in possible for value in chosen)
+        or (question.method != "yes_no" and bool(chosen) != count.passed)
+        or count.abstain + count.passed > count.voters  # Abstentions alone cannot pass a poll.
+    ):
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "no ballots can have led to this result")
+
+
+def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTally:
+    """Count each voter's latest ballot, regardless of input order.
+
+    The caller selects the timely ballots. Invalid ones are ignored.
+    """
+    latest: dict[bytes, list[SignedStatement]] = {}
+    for ballot in ballots:
+        if ballot.fields["proposal"] != poll.poll_id or ballot.member_id not in poll.electorate:
+            continue
+        try:
+            tally.check_choice(poll.question, ballot.fields["choice"])
+        except ProtocolError:
+            continue
+        current = latest.get(ballot.member_id)
+        if current is None or ballot.order > current[0].order:
+            latest[ballot.member_id] = [ballot]
+        elif ballot.order == current[0].order and all(ballot.statement_id != other.statement_id for other in current):
+            current.append(ballot)
+    choices = [current[0].fields["choice"] for current in latest.values() if len(current) == 1]
+    return PollTally(
+        tally.count_choices(poll.question, choices),
+        len(poll.voters),
+        poll.quorum,
+        equivocator_count=len(latest) - len(choices),
+    )
+
+
+def advance_poll(poll: PollState, tally: PollTally, now_ms: int) -> tuple[PollState, PollResult | None]:
+    """Return the poll after an official count, and its result if it has ended.
+
+    A passed poll has not ended: it has `enact_at_ms` set and waits for its timelock.
+    """
+    last_count = InterimResult(tally.has_quorum, tally.is_passed, tally.count.chosen, tally.count.voters)
+    counted = replace(poll, count_index=poll.count_index + 1, last_count=last_count)
+    if poll.is_interim_count:  # Even if the block is dated after closing, because the ballot lists are from before.
+        return counted, None
+    has_changed = poll.last_count is not None and tally.has_quorum and last_count[:3] != poll.last_count[:3]
+    if has_changed and not poll.is_extended and not poll.is_reopened:
+        return replace(counted, closes_at_ms=now_ms + poll.extension_ms, is_extended=True), None
+    if not tally.has_quorum:
+        if poll.is_reopened:
+            return counted, PollResult.NO_QUORUM
+        return replace(counted, closes_at_ms=now_ms + poll.closes_at_ms - poll.opens_at_ms, is_reopened=True), None
+    if not tally.is_passed:
+        return counted, PollResult.REJECTED
+    return replace(counted, enact_at_ms=now_ms + poll.rule.timelock_ms, chosen=tally.count.chosen), None

@@ -1,0 +1,106 @@
+"""Time-triggered state changes: passed polls take effect; suspensions, terms and attestations end.
+
+They are driven by block time and need no action, so a leader cannot omit them. They are applied before a block's first
+action and after each action. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import takewhile
+
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance import effects, member_status
+from coopnode.protocol.governance.polls import PollResult, PollState
+from coopnode.protocol.governance.state import ACTIVE, CoopState
+
+
+def begin_block(state: CoopState) -> CoopState:
+    """Return the state seen by a block's first action. `state` must have the block's time."""
+    return apply_due_effects(_remove_expired_attestations(state))
+
+
+def apply_due_effects(state: CoopState) -> CoopState:
+    """Apply everything that is due at the state's time, repeating until nothing remains."""
+    while True:
+        state = _end_terms(_restore_voting_rights(state))
+        due_polls = [poll for poll in state.polls.values() if _is_due(poll, state)]
+        if not due_polls:
+            return state
+        state = _enact_or_void(min(due_polls, key=lambda candidate: (candidate.enact_at_ms, candidate.poll_id)), state)
+
+
+def next_due_ms(state: CoopState) -> int | None:
+    """Return when a scheduled effect next requires a block, or None."""
+    pending_expulsions = member_status.get_pending_expulsions(state)
+    times = [state.get_voting_start_ms(entry) for entry in state.members.newcomers[:1]]
+    times.extend(
+        entry.suspended_until_ms for entry in state.members.suspended if entry.member_id not in pending_expulsions
+    )
+    times.append(state.elected_until_ms)
+    times.extend(until_ms for holders in state.offices.values() for _, until_ms in holders)
+    for poll in state.polls.values():
+        if poll.enact_at_ms is not None and not member_status.get_open_appeals(poll, state):
+            times.append(poll.enact_at_ms)
+    return min(filter(None, times), default=None)
+
+
+def _restore_voting_rights(state: CoopState) -> CoopState:
+    """Activate newcomers whose waiting period is over and end expired suspensions."""
+    now_ms, pending_expulsions = state.time_ms, member_status.get_pending_expulsions(state)
+    eligible = takewhile(lambda entry: state.get_voting_start_ms(entry) <= now_ms, state.members.newcomers)
+    state = state.with_members(replace(entry, status=ACTIVE) for entry in eligible)
+    # A member with a pending expulsion stays suspended, because an appeal may delay it.
+    expired = (
+        entry
+        for entry in state.members.suspended
+        if entry.suspended_until_ms <= now_ms and entry.member_id not in pending_expulsions
+    )
+    return state.with_members(replace(entry, suspended_until_ms=0) for entry in expired)
+
+
+def _end_terms(state: CoopState) -> CoopState:
+    """Remove office holders whose term has ended or who are no longer members.
+
+    The most senior members replace elected tellers, so the teller set is never empty.
+    """
+    if 0 < state.elected_until_ms <= state.time_ms:
+        state = state.with_elected((), 0)
+    offices = {
+        name: tuple(holder for holder in holders if holder[1] > state.time_ms and state.is_member(holder[0]))
+        for name, holders in state.offices.items()
+    }
+    if offices == state.offices:
+        return state
+    return replace(state, offices={name: holders for name, holders in offices.items() if holders})
+
+
+def _remove_expired_attestations(state: CoopState) -> CoopState:
+    """Remove expired attestations. This never requires a block by itself.
+
+    Once per block is enough, because attestations added by the block are not expired.
+    """
+    if all(attestation.until_ms > state.time_ms for entries in state.attested.values() for attestation in entries):
+        return state
+    remaining = {
+        key: tuple(attestation for attestation in entries if attestation.until_ms > state.time_ms)
+        for key, entries in state.attested.items()
+    }
+    return replace(state, attested={key: entries for key, entries in remaining.items() if entries})
+
+
+def _is_due(poll: PollState, state: CoopState) -> bool:
+    """Return whether a passed poll takes effect now. An open appeal delays it."""
+    return (
+        poll.enact_at_ms is not None
+        and poll.enact_at_ms <= state.time_ms
+        and not member_status.get_open_appeals(poll, state)
+    )
+
+
+def _enact_or_void(poll: PollState, state: CoopState) -> CoopState:
+    """Enact a poll, or mark it void if its effect is no longer valid."""
+    try:
+        return effects.enact_poll(poll, state).with_outcome(poll, PollResult.PASSED)
+    except ProtocolError:
+        return state.with_outcome(poll, PollResult.VOID)

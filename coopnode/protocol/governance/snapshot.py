@@ -1,0 +1,122 @@
+"""Restoring the co-op state from a snapshot of its entries.
+
+This lets a starting or joining node avoid replaying the chain. The entries are checked against a finalized block's
+state hash before they are parsed. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from coopnode.protocol.catalog import trie
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.encoding import decode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.blocks import Block, CoopGenesis
+from coopnode.protocol.governance.charter import VotingRule, parse_rule
+from coopnode.protocol.governance.polls import InterimResult, PollResult, PollState
+from coopnode.protocol.governance.state import (
+    AttestationEntry,
+    CoopState,
+    MemberEntry,
+    MemberRoster,
+    PolicyEntry,
+    PollOutcome,
+)
+
+ENTRY_KINDS = ("member", "poll", "outcome", "policy", "charter", "office", "attested", "invitation")
+
+
+def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, block: Block) -> CoopState:
+    """Return the state after a finalized block from its (key, value) entries.
+
+    Raises ProtocolError (wrong_state) unless they match the block's state hash.
+    """
+    encoded = dict(entries)
+    if trie.hash_subtree(trie.make_entries(encoded.items()), 0) != block.state_hash:
+        raise ProtocolError(RejectionReason.WRONG_STATE, "the lines are not the state that the page commits to")
+    by_kind: dict[str, dict[bytes, Any]] = {kind: {} for kind in ENTRY_KINDS}
+    values = {key: decode(data, len(data)) for key, data in encoded.items()}
+    teller_epoch, _, elected, elected_until_ms = values.pop(b"tellers")
+    for key, value in values.items():
+        kind, _, rest = key.partition(b"/")
+        by_kind[kind.decode()][rest] = value
+    return CoopState(
+        coop_id=genesis.coop_id,
+        name=genesis.name,
+        slot=block.slot,
+        block_id=block.block_id,
+        time_ms=block.time_ms,
+        teller_epoch=teller_epoch,
+        members=MemberRoster((key, parse_member_entry(key, value)) for key, value in by_kind["member"].items()),
+        standing={key.decode(): PolicyEntry(*value) for key, value in by_kind["policy"].items()},
+        charter={key.decode(): parse_rule(value) for key, value in by_kind["charter"].items()},
+        elected=tuple(elected),
+        elected_until_ms=elected_until_ms,
+        offices={
+            key.decode(): tuple((element[0], element[1]) for element in value)
+            for key, value in by_kind["office"].items()
+        },
+        polls={key: _parse_poll(value) for key, value in by_kind["poll"].items()},
+        outcomes={key: _parse_outcome(key, value) for key, value in by_kind["outcome"].items()},
+        attested={
+            (key[:MEMBER_ID_BYTES], key[MEMBER_ID_BYTES:].decode()): tuple(
+                AttestationEntry(*element) for element in value
+            )
+            for key, value in by_kind["attested"].items()
+        },
+        invitation_uses=by_kind["invitation"],
+    )
+
+
+def parse_member_entry(member_id: bytes, row: list[Any]) -> MemberEntry:
+    """Return a roster entry from its decoded state value."""
+    status, key, epoch, identity_id, *rest = row
+    return MemberEntry(member_id, status, identity_id, key, epoch, *rest)
+
+
+def _parse_outcome(poll_id: bytes, row: list[Any]) -> PollOutcome:
+    decision, result, slot, time_ms, voters, eligible_count, chosen = row
+    return PollOutcome(poll_id, decision, PollResult(result), slot, time_ms, voters, eligible_count, tuple(chosen))
+
+
+def _parse_poll(row: list[Any]) -> PollState:
+    (
+        proposal,
+        decision,
+        rule,
+        slot,
+        opens_ms,
+        closes_ms,
+        extension_ms,
+        voters,
+        tie_break_order,
+        bounds,
+        count_index,
+        last_count,
+        *rest,
+    ) = row
+    is_extended, is_reopened, enact_ms, chosen = rest
+    return PollState(
+        proposal=statements.decode_statement(proposal),
+        decision=decision,
+        rule=VotingRule(*rule),
+        slot=slot,
+        opens_at_ms=opens_ms,
+        closes_at_ms=closes_ms,
+        extension_ms=extension_ms,
+        voters=tuple(voters[offset : offset + MEMBER_ID_BYTES] for offset in range(0, len(voters), MEMBER_ID_BYTES)),
+        tie_break_order=tuple(tie_break_order),
+        low=bounds[0],
+        high=bounds[1],
+        count_index=count_index,
+        last_count=None
+        if last_count is None
+        else InterimResult(last_count[0], last_count[1], tuple(last_count[2]), last_count[3]),
+        is_extended=is_extended,
+        is_reopened=is_reopened,
+        enact_at_ms=enact_ms,
+        chosen=tuple(chosen),
+    )

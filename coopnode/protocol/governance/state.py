@@ -1,0 +1,417 @@
+"""The replicated co-op state: members, polls, offices, charter and policy.
+
+The state is immutable and changes only by applying blocks in order. Each block commits to the Merkle root of the
+resulting state, so nodes with the same block have the same state and single entries can be proved. See
+protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from heapq import nsmallest
+from typing import Any
+
+from coopnode.protocol.catalog import incremental_trie, trie
+from coopnode.protocol.catalog.incremental_trie import IncrementalTrie
+from coopnode.protocol.crypto.identity import IdentityStatement
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import parameters, statements
+from coopnode.protocol.governance.blocks import CoopGenesis
+from coopnode.protocol.governance.charter import VotingRule, resolve_rules
+from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.governance.polls import PollResult, PollState
+from coopnode.protocol.governance.statements import IdentityLookup, SignedStatement
+from coopnode.protocol.limits import MAX_TELLERS
+
+ACTIVE = "active"
+NEWCOMER = "newcomer"
+"""Can trade and is waiting for voting rights."""
+ASSOCIATE = "associate"
+"""Can trade but has no vote."""
+DORMANT = "dormant"
+"""Has not voted for a long time and is excluded from quorums until reactivated."""
+LEFT = "left"
+EXPELLED = "expelled"
+CURRENT_STATUSES = frozenset({ACTIVE, NEWCOMER, ASSOCIATE, DORMANT})
+
+MAX_MEMBERS_ALL_TELLERS = 6
+TELLER_SEATS = (4, 7, 10, 13)
+
+
+@dataclass(frozen=True)
+class MemberEntry:
+    """A roster entry. Entries of former members are kept to verify their past statements."""
+
+    member_id: bytes
+    status: str
+    identity_id: bytes
+    """ID of the latest identity statement recorded by a block, which resolves earlier forks."""
+    key: bytes
+    epoch: int
+    sponsor: bytes | None
+    """The member who invited or proposed this one; None for founders."""
+    since_slot: int
+    """Slot of the last status change or recorded self-statement. Older self-statements are void."""
+    since_ms: int
+    """Time of admission or reinstatement."""
+    absent_since_ms: int = 0
+    """Closing time of the first poll missed since the member last voted; 0 if they voted in the latest."""
+    suspended_until_ms: int = 0
+    """Until then the member cannot sell or vote but can still send statements; 0 if not suspended."""
+    fault_slot: int = 0
+    """Latest slot with recorded evidence of equivocation by this teller."""
+
+    @property
+    def is_current(self) -> bool:
+        """Whether this is a current member, with or without a vote."""
+        return self.status in CURRENT_STATUSES
+
+    @property
+    def is_active(self) -> bool:
+        """Whether the member can vote now."""
+        return self.status == ACTIVE and not self.suspended_until_ms
+
+    @property
+    def row(self) -> tuple[bytes, bytes]:
+        """The entry's key and encoded value in the state trie."""
+        value = [self.status, self.key, self.epoch, self.identity_id, self.sponsor, self.since_slot, self.since_ms]
+        return b"member/" + self.member_id, encode(
+            [*value, self.absent_since_ms, self.suspended_until_ms, self.fault_slot]
+        )
+
+
+@dataclass(frozen=True)
+class PollOutcome:
+    """Record of a finished poll."""
+
+    poll_id: bytes
+    decision: str
+    result: PollResult
+    slot: int
+    """Slot of the block that recorded the outcome."""
+    time_ms: int
+    voters: int
+    eligible_count: int
+    chosen: tuple[int, ...]
+    """Winning options in order, the median for a numeric poll, or empty for a motion."""
+
+    @property
+    def row(self) -> tuple[bytes, bytes]:
+        """The outcome's key and encoded value in the state trie."""
+        value = [self.decision, self.result.value, self.slot, self.time_ms, self.voters, self.eligible_count]
+        return b"outcome/" + self.poll_id, encode([*value, list(self.chosen)])
+
+
+@dataclass(frozen=True, slots=True)
+class PolicyEntry:
+    """A policy parameter's value and when it was set."""
+
+    value: PolicyValue
+    slot: int
+    since_ms: int
+
+
+@dataclass(frozen=True, slots=True)
+class AttestationEntry:
+    """A time-limited attestation that a member meets a criterion."""
+
+    attester_id: bytes
+    until_ms: int
+
+
+class MemberRoster(dict[bytes, MemberEntry]):
+    """Roster entries by member ID, with cached views. Shared between states while it is unchanged."""
+
+    @cached_property
+    def current(self) -> tuple[bytes, ...]:
+        """Sorted IDs of all current members."""
+        return tuple(sorted(entry.member_id for entry in self.values() if entry.is_current))
+
+    @cached_property
+    def active(self) -> tuple[bytes, ...]:
+        """Sorted IDs of the active members."""
+        return tuple(sorted(entry.member_id for entry in self.values() if entry.is_active))
+
+    @cached_property
+    def seniors(self) -> tuple[bytes, ...]:
+        """IDs of the active members first in line as tellers; enough to fill all seats besides elected ones."""
+        active = (entry for entry in self.values() if entry.is_active)
+        first = nsmallest(
+            2 * MAX_TELLERS, active, key=lambda entry: (entry.fault_slot, entry.since_ms, entry.member_id)
+        )
+        return tuple(entry.member_id for entry in first)
+
+    @cached_property
+    def newcomers(self) -> tuple[MemberEntry, ...]:
+        """Entries of members waiting for voting rights, oldest first."""
+        waiting = [entry for entry in self.values() if entry.status == NEWCOMER]
+        return tuple(sorted(waiting, key=lambda entry: (entry.since_ms, entry.member_id)))
+
+    @cached_property
+    def suspended(self) -> tuple[MemberEntry, ...]:
+        """Entries of suspended members."""
+        return tuple(entry for entry in self.values() if entry.suspended_until_ms)
+
+    @cached_property
+    def second_member_since_ms(self) -> int:
+        """Admission time of the second-oldest roster entry."""
+        return nsmallest(2, (entry.since_ms for entry in self.values()))[-1]
+
+
+@dataclass(frozen=True, slots=True)
+class StateHashCache:
+    """The tables of a state and the trie of their entries."""
+
+    tables: tuple[Mapping[Any, Any], ...]
+    tree: IncrementalTrie
+
+
+@dataclass(frozen=True)
+class CoopState:
+    """State of the co-op after a block. Slot 0 is the genesis."""
+
+    coop_id: bytes
+    name: str
+    slot: int
+    block_id: bytes
+    time_ms: int
+    teller_epoch: int
+    members: MemberRoster
+    standing: Mapping[str, PolicyEntry]
+    charter: Mapping[str, VotingRule]
+    elected: tuple[bytes, ...] = ()
+    """Elected tellers in order of election."""
+    elected_until_ms: int = 0
+    """End of their term; 0 if none are elected."""
+    offices: Mapping[str, tuple[tuple[bytes, int], ...]] = field(default_factory=dict)
+    """Office name -> (member ID, end of term in ms), sorted by member ID."""
+    polls: Mapping[bytes, PollState] = field(default_factory=dict)
+    outcomes: Mapping[bytes, PollOutcome] = field(default_factory=dict)
+    attested: Mapping[tuple[bytes, str], tuple[AttestationEntry, ...]] = field(default_factory=dict)
+    """(member ID, criterion) -> attestations, sorted by attester."""
+    invitation_uses: Mapping[bytes, int] = field(default_factory=dict)
+    new_identity_statements: tuple[tuple[bytes, IdentityStatement], ...] = field(default=(), compare=False)
+    """(member ID, identity statement) pairs introduced by the latest block. Not part of the hashed state."""
+    hashed: StateHashCache = field(
+        default=StateHashCache(({},) * 8, incremental_trie.EMPTY_TRIE), compare=False, repr=False
+    )
+    """Hashes of this state or an ancestor, so that unchanged entries are not hashed again."""
+
+    @property
+    def current(self) -> tuple[bytes, ...]:
+        """Sorted IDs of all current members, whose nodes may connect and publish."""
+        return self.members.current
+
+    @property
+    def active(self) -> tuple[bytes, ...]:
+        """Sorted IDs of the members who can vote."""
+        return self.members.active
+
+    @cached_property
+    def tellers(self) -> tuple[bytes, ...]:
+        """IDs of the tellers in leader rotation order."""
+        seats = count_teller_seats(len(self.active), parameters.get_int_parameter(self.policy, "teller_seats"))
+        if seats == len(self.active):
+            return self.active
+        # Seats without an active elected teller go to the most senior members.
+        elected = [member_id for member_id in self.elected if self.is_active(member_id)]
+        return tuple(sorted(list(dict.fromkeys([*elected[:seats], *self.members.seniors]))[:seats]))
+
+    @cached_property
+    def policy(self) -> dict[str, PolicyValue]:
+        """Policy values by name."""
+        return {name: entry.value for name, entry in self.standing.items()}
+
+    def is_member(self, member_id: bytes) -> bool:
+        """Return whether this is a current member, with or without a vote."""
+        entry = self.members.get(member_id)
+        return entry is not None and entry.is_current
+
+    def can_sell(self, member_id: bytes) -> bool:
+        """Return whether the member's catalog is part of the co-op's catalog."""
+        return self.is_member(member_id) and not self.members[member_id].suspended_until_ms
+
+    def is_active(self, member_id: bytes) -> bool:
+        """Return whether the member can vote."""
+        entry = self.members.get(member_id)
+        return entry is not None and entry.is_active
+
+    def meets_criterion(self, member_id: bytes, criterion: str, now_ms: int) -> bool:
+        """Return whether the member has enough unexpired attestations from active members for a criterion."""
+        needed = max(1, parameters.get_int_parameter(self.policy, "attesters"))
+        attestations = self.attested.get((member_id, criterion), ())
+        return (
+            sum(
+                attestation.until_ms > now_ms and self.is_active(attestation.attester_id)
+                for attestation in attestations
+            )
+            >= needed
+        )
+
+    def get_voting_start_ms(self, newcomer: MemberEntry) -> int:
+        """Return when a newcomer gains voting rights.
+
+        The waiting period stops a group from joining just to win a vote or control consensus. It is capped at the time
+        for which the co-op has had two members, or a founder would decide alone for the first month.
+        """
+        coop_age_ms = newcomer.since_ms - self.members.second_member_since_ms
+        return newcomer.since_ms + min(parameters.get_int_parameter(self.policy, "wait_ms"), coop_age_ms)
+
+    def require_member(self, member_id: bytes) -> MemberEntry:
+        """Return a current member's entry. Raises ProtocolError (not_member)."""
+        if not self.is_member(member_id):
+            raise ProtocolError(RejectionReason.NOT_MEMBER, "the member concerned does not belong to the co-op")
+        return self.members[member_id]
+
+    def check_key_epoch(self, statement: SignedStatement) -> None:
+        """Raise ProtocolError (epoch_not_fenced) if the statement predates its author's recorded key.
+
+        The old key may have been stolen, so no block may rely on it.
+        """
+        entry = self.members.get(statement.member_id)
+        if entry is not None and statement.epoch < entry.epoch:
+            raise ProtocolError(
+                RejectionReason.EPOCH_NOT_FENCED, f"the author's key has changed since it signed this {statement.kind}"
+            )
+
+    def verify_statement(self, statement: SignedStatement, get_identity: IdentityLookup) -> None:
+        """Verify that a statement is signed with its author's recorded key or a later one.
+
+        Raises ProtocolError (unknown_author, bad_signature, epoch_not_fenced, identity_frozen).
+        """
+        self.check_key_epoch(statement)
+        entry, identity = self.members.get(statement.member_id), get_identity(statement.member_id)
+        if entry is not None and identity is not None:
+            identity = identity.with_recorded_epoch(entry.epoch)
+        statements.verify_author(statement, self.coop_id, lambda _: identity)
+
+    def require_open_poll(self, poll_id: bytes) -> PollState:
+        """Return a poll that accepts ballots. Raises ProtocolError (poll_closed, unknown_proposal)."""
+        poll = self.polls.get(poll_id)
+        if poll_id in self.outcomes or (poll is not None and poll.due_ms is None):
+            raise ProtocolError(RejectionReason.POLL_CLOSED, "the poll has ended")
+        if poll is None:
+            raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the page that opens this poll is not known here yet")
+        return poll
+
+    def with_member(self, entry: MemberEntry) -> CoopState:
+        """Return the state with a roster entry added or replaced."""
+        return self.with_members([entry])
+
+    def with_members(self, entries: Iterable[MemberEntry]) -> CoopState:
+        """Return the state with roster entries added or replaced."""
+        changed = {entry.member_id: entry for entry in entries}
+        return replace(self, members=MemberRoster(self.members | changed)) if changed else self
+
+    def with_elected(self, elected: Iterable[bytes], until_ms: int) -> CoopState:
+        """Return the state with the elected tellers replaced."""
+        chosen = tuple(elected)
+        return replace(self, elected=chosen, elected_until_ms=until_ms if chosen else 0)
+
+    def without_elected(self, member_id: bytes) -> CoopState:
+        """Return the state with the member removed from the elected tellers. The others keep their term."""
+        return self.with_elected((teller for teller in self.elected if teller != member_id), self.elected_until_ms)
+
+    def with_poll(self, poll: PollState) -> CoopState:
+        """Return the state with a poll added or replaced."""
+        return replace(self, polls={**self.polls, poll.poll_id: poll})
+
+    def with_outcome(self, poll: PollState, result: PollResult) -> CoopState:
+        """Return the state with the poll closed and its last count recorded as the outcome."""
+        assert poll.last_count is not None, "no poll ends without a count"
+        summary = (poll.last_count.voters, len(poll.voters), poll.last_count.chosen)
+        outcome = PollOutcome(poll.poll_id, poll.decision, result, self.slot, self.time_ms, *summary)
+        polls = {poll_id: other for poll_id, other in self.polls.items() if poll_id != poll.poll_id}
+        return replace(self, polls=polls, outcomes={**self.outcomes, poll.poll_id: outcome})
+
+    def get_leader(self, slot: int) -> bytes:
+        """Return the teller who proposes the block for `slot`."""
+        return self.tellers[slot % len(self.tellers)]
+
+    @cached_property
+    def state_hash(self) -> bytes:
+        """The 32-byte Merkle root of the state."""
+        tables = tuple(getattr(self, name) for name in _TABLE_ENCODERS)
+        changes: dict[bytes, bytes | None] = {}
+        for encode_row, previous, current in zip(_TABLE_ENCODERS.values(), self.hashed.tables, tables, strict=True):
+            if current is previous:
+                continue
+            for key, value in current.items():
+                if previous.get(key) is not value:
+                    entry = trie.make_entry(*encode_row(key, value))
+                    changes[entry[: trie.HASH_BYTES]] = entry
+            for key in previous.keys() - current.keys():
+                changes[trie.make_entry(*encode_row(key, previous[key]))[: trie.HASH_BYTES]] = None
+        entry = trie.make_entry(*self._tellers_row())
+        changes[entry[: trie.HASH_BYTES]] = entry
+        hashed = StateHashCache(tables, self.hashed.tree.with_changes(changes))
+        object.__setattr__(self, "hashed", hashed)  # Inherited by derived states.
+        return hashed.tree.hash
+
+    def rows(self) -> list[tuple[bytes, bytes]]:
+        """Return all (key, value) entries of the state, from which it can be hashed or restored."""
+        tables = [(encode_row, getattr(self, name)) for name, encode_row in _TABLE_ENCODERS.items()]
+        return [
+            self._tellers_row(),
+            *(encode_row(key, value) for encode_row, table in tables for key, value in table.items()),
+        ]
+
+    def _tellers_row(self) -> tuple[bytes, bytes]:
+        return b"tellers", encode([self.teller_epoch, list(self.tellers), list(self.elected), self.elected_until_ms])
+
+
+_TABLE_ENCODERS: dict[str, Callable[[Any, Any], tuple[bytes, bytes]]] = {
+    "members": lambda _, entry: entry.row,
+    "polls": lambda _, entry: entry.row,
+    "outcomes": lambda _, entry: entry.row,
+    "standing": lambda name, entry: (b"policy/" + name.encode(), encode([entry.value, entry.slot, entry.since_ms])),
+    "charter": lambda decision, rule: (b"charter/" + decision.encode(), encode(rule.to_row())),
+    "offices": lambda name, holders: (b"office/" + name.encode(), encode([list(entry) for entry in holders])),
+    "attested": lambda about, attestations: (
+        b"attested/" + about[0] + about[1].encode(),
+        encode([[entry.attester_id, entry.until_ms] for entry in attestations]),
+    ),
+    "invitation_uses": lambda invitation, uses: (b"invitation/" + invitation, encode(uses)),
+}
+"""State attribute -> function that encodes one of its items as a (key, value) entry."""
+
+
+def count_teller_seats(active_count: int, configured_seats: int) -> int:
+    """Return the number of tellers: all active members up to six, and otherwise 4, 7, 10 or 13."""
+    if active_count <= MAX_MEMBERS_ALL_TELLERS:
+        return active_count
+    return max(size for size in TELLER_SEATS if size <= max(TELLER_SEATS[0], min(active_count, configured_seats)))
+
+
+def create_genesis_state(genesis: CoopGenesis) -> CoopState:
+    """Return the initial state, with the founders, charter and policy from the genesis."""
+    time_ms = genesis.time_ms
+    entries = (
+        MemberEntry(
+            founder.member_id,
+            ACTIVE,
+            founder.log[0].statement_id,
+            founder.log[0].key,
+            founder.log[0].epoch,
+            None,
+            0,
+            time_ms,
+        )
+        for founder in genesis.founders
+    )
+    members = MemberRoster((entry.member_id, entry) for entry in entries)
+    policy = {name: PolicyEntry(value, 0, time_ms) for name, value in genesis.policy.items()}
+    return CoopState(
+        coop_id=genesis.coop_id,
+        name=genesis.name,
+        slot=0,
+        block_id=genesis.coop_id,
+        time_ms=time_ms,
+        teller_epoch=0,
+        members=members,
+        standing=policy,
+        charter=resolve_rules(genesis.charter),
+    )

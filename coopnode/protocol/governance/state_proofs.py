@@ -1,0 +1,316 @@
+"""State proofs: entries of the co-op state, verifiable by a light client from the co-op ID alone.
+
+Only the tellers are trusted; a relaying node can serve a stale proof but cannot forge one. A proof leads from the
+genesis to a recent block in steps and may skip blocks. A step is valid if a quorum of the tellers known so far signed
+it. Skipping loses no security, since that quorum could have forked the chain anyway. See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import proof, trie
+from coopnode.protocol.crypto import identity as crypto_identity
+from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import block_validation, blocks, snapshot, statements
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.blocks import Block, CoopGenesis, FinalityCertificate
+from coopnode.protocol.governance.simplex import quorum_size
+from coopnode.protocol.governance.state import CoopState, MemberEntry, PolicyEntry, create_genesis_state
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_SIGNED_BYTES
+
+TELLERS_KEY, MEMBER_PREFIX, POLICY_PREFIX = b"tellers", b"member/", b"policy/"
+"""State keys and key prefixes."""
+_MAX_ELEMENTS = MAX_MESSAGE_BYTES
+"""Bounded only by the message size."""
+_BYTES = validation.blob(1, MAX_MESSAGE_BYTES)
+_SIGNED = validation.array(validation.blob(65, MAX_SIGNED_BYTES), 0, _MAX_ELEMENTS)
+_ENTRY = validation.tuple_of(("key", _BYTES), ("value", validation.nullable(_BYTES)), *proof.MERKLE_PATH_FIELDS)
+_STEPS = validation.array(
+    validation.tuple_of(
+        ("run", _BYTES),
+        ("lines", validation.array(_ENTRY, 0, _MAX_ELEMENTS)),
+        (
+            "before",
+            validation.nullable(
+                validation.array(validation.tuple_of(("key", _BYTES), ("value", _BYTES)), 0, _MAX_ELEMENTS)
+            ),
+        ),
+    ),
+    0,
+    _MAX_ELEMENTS,
+)
+_ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("v", validation.integer(1, 1)),
+    ("genesis", _BYTES),
+    ("identities", _SIGNED),
+    ("steps", _STEPS),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class StateEntryProof:
+    """A state entry with its Merkle path. A `value` of None proves that the key is absent."""
+
+    key: bytes
+    value: bytes | None
+    levels: list[Any]
+    leaf: bytes
+
+    def verify(self, state_hash: bytes) -> None:
+        """Raise ProtocolError (proof_mismatch) unless the entry matches `state_hash`."""
+        root, result = proof.compute_root(self.levels, self.leaf, self.key)
+        if root.hash != state_hash:
+            raise ProtocolError(
+                RejectionReason.PROOF_MISMATCH, "the way does not lead to the state that the page commits to"
+            )
+        result.check(self.key, self.value)
+
+
+@dataclass(frozen=True, slots=True)
+class StateProofStep:
+    """A finalized block with its certificate and entries of the resulting state."""
+
+    certificate: FinalityCertificate
+    """The block, followed by its descendants up to the one that the final votes are for."""
+    entries: tuple[StateEntryProof, ...] = ()
+    parent_state: tuple[tuple[bytes, bytes], ...] | None = None
+    """Full state before the certificate, for re-execution.
+
+    Needed after a reconvene, where no known teller has signed.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class VerifiedState:
+    """State entries after one finalized block, as established by a state proof."""
+
+    coop_id: bytes
+    name: str
+    slot: int
+    time_ms: int
+    """Time of the block. Show its age to users: a proof cannot rule out newer blocks."""
+    entries: Mapping[bytes, bytes | None]
+    is_complete: bool
+    """Whether `entries` is the entire state."""
+    identity_logs: Mapping[bytes, Sequence[IdentityStatement]]
+    """Identity statements of the signers and of the proved members, by member ID."""
+
+    def get_entry(self, key: bytes) -> Any:
+        """Return the decoded value of an entry, or None if it is proved absent.
+
+        Raises ProtocolError (proof_mismatch) if the proof does not cover the key.
+        """
+        if key not in self.entries and not self.is_complete:
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the extract does not speak of this")
+        value = self.entries.get(key)
+        return None if value is None else decode(value, MAX_MESSAGE_BYTES)
+
+    def get_member(self, member_id: bytes) -> MemberEntry | None:
+        """Return a member's roster entry, or None if the ID never belonged to the co-op."""
+        value = self.get_entry(MEMBER_PREFIX + member_id)
+        return None if value is None else snapshot.parse_member_entry(member_id, value)
+
+    def get_identity(self, member_id: bytes) -> MemberIdentity | None:
+        """Return a proved member's identity, or None if the recorded identity statement is not included."""
+        entry, log = self.get_member(member_id), self.identity_logs.get(member_id, ())
+        if entry is None or all(statement.statement_id != entry.identity_id for statement in log):
+            return None  # A partial log could contradict the missing statements.
+        return crypto_identity.resolve_identity(log, member_id, entry.identity_id)
+
+    def get_policy_entry(self, name: str) -> PolicyEntry | None:
+        """Return a policy parameter with the time it was set, or None if it is unset."""
+        value = self.get_entry(POLICY_PREFIX + name.encode())
+        return None if value is None else PolicyEntry(*value)
+
+
+# Encoding
+
+
+def encode_state_proof(genesis: bytes, identity_log: Iterable[bytes], steps: Iterable[StateProofStep]) -> bytes:
+    """Encode a state proof from the genesis bundle, the signers' identity statements and the steps."""
+    return encode([1, genesis, list(identity_log), steps_to_rows(steps)])
+
+
+def steps_to_rows(steps: Iterable[StateProofStep]) -> list[Any]:
+    """Return the steps in their wire representation."""
+    return [
+        [
+            blocks.encode_certificate(step.certificate.blocks, step.certificate.finals, step.certificate.calls),
+            [[entry.key, entry.value, entry.levels, entry.leaf] for entry in step.entries],
+            None if step.parent_state is None else [list(entry) for entry in step.parent_state],
+        ]
+        for step in steps
+    ]
+
+
+def parse_steps(value: Any) -> list[StateProofStep]:
+    """Parse steps without verifying them."""
+    _STEPS(value, "steps")
+    return [
+        StateProofStep(
+            blocks.decode_certificate(certificate),
+            tuple(StateEntryProof(*entry) for entry in entries),
+            None if parent_state is None else tuple((key, item) for key, item in parent_state),
+        )
+        for certificate, entries, parent_state in value
+    ]
+
+
+def prove_entries(state: CoopState, keys: Iterable[bytes]) -> tuple[StateEntryProof, ...]:
+    """Return inclusion or exclusion proofs for `keys` in `state`."""
+    rows = dict(state.rows())
+    entries = trie.make_entries(rows.items())
+
+    def get_entries(prefix: str) -> bytes:
+        return trie.filter_by_prefix(entries, prefix)
+
+    def get_summary(prefix: str) -> trie.SubtreeSummary:
+        return trie.summarize_entries(get_entries(prefix), len(prefix))
+
+    return tuple(
+        StateEntryProof(key, rows.get(key), *proof.build_merkle_path(key, get_entries, get_summary)) for key in keys
+    )
+
+
+# Verification
+
+
+def verify_state_proof(data: bytes, coop_id: bytes | None) -> VerifiedState:
+    """Verify a state proof against a co-op ID obtained from a trusted source.
+
+    If `coop_id` is None, the proof's own ID is used and the user must compare it. Raises ProtocolError
+    (not_enough_finals, wrong_parent, wrong_slot, wrong_state, proof_mismatch), or if the genesis or a certificate is
+    invalid.
+    """
+    _, bundle, log, steps = validation.check_row(decode(data, MAX_MESSAGE_BYTES), _ROW)
+    coop_id = blocks.compute_coop_id(bundle) if coop_id is None else coop_id
+    genesis = blocks.verify_genesis(bundle, coop_id)
+    founder_statements = [statement for founder in genesis.founders for statement in founder.log]
+    logs = group_by_member([*founder_statements, *map(crypto_identity.decode_identity_statement, log)])
+    verifier = StateProofVerifier(genesis, logs)
+    for step in parse_steps(steps):
+        verifier.apply_step(step)
+    slot, time_ms = (0, genesis.time_ms) if verifier.block is None else (verifier.block.slot, verifier.block.time_ms)
+    return VerifiedState(coop_id, genesis.name, slot, time_ms, verifier.entries, verifier.is_complete, logs)
+
+
+def group_by_member(log: Iterable[IdentityStatement]) -> dict[bytes, list[IdentityStatement]]:
+    """Group identity statements by the member whose first statement they descend from."""
+    by_id = {statement.statement_id: statement for statement in log}
+    logs: dict[bytes, list[IdentityStatement]] = {}
+    for statement in by_id.values():
+        first = statement
+        while first.prev in by_id:
+            first = by_id[first.prev]
+        logs.setdefault(first.member_id, []).append(statement)
+    return logs
+
+
+class StateProofVerifier:
+    """Light-client state while following a proof: the tellers of one epoch and their identities."""
+
+    def __init__(self, genesis: CoopGenesis, log: Mapping[bytes, Sequence[IdentityStatement]]) -> None:
+        start = create_genesis_state(genesis)
+        self._genesis, self._identity_logs = genesis, log
+        self.block: Block | None = None
+        """The last proved block, or None at the genesis."""
+        self.teller_epoch, self.tellers = start.teller_epoch, start.tellers
+        self.recorded_identities = {entry.member_id: entry.identity_id for entry in start.members.values()}
+        """Member ID -> ID of the recorded identity statement, as proved so far."""
+        self.entries: dict[bytes, bytes | None] = dict(start.rows())
+        """Entries proved by the last step."""
+        self.is_complete = True
+
+    def apply_step(self, step: StateProofStep) -> None:
+        """Verify one step. Raises ProtocolError, after which the verifier must be discarded."""
+        if step.parent_state is not None:
+            self._replay_certificate(step.certificate, step.parent_state)
+            return
+        certificate, block = step.certificate, step.certificate.blocks[0]
+        if self.block is not None and block.slot < self.block.slot:
+            raise ProtocolError(RejectionReason.WRONG_SLOT, "an extract does not go back")
+        if any(later.parent != earlier.block_id for earlier, later in pairwise(certificate.blocks)):
+            raise ProtocolError(RejectionReason.WRONG_PARENT, "the pages of a step do not follow each other")
+        self._require_quorum(certificate, self.tellers)
+        for state_entry in step.entries:
+            state_entry.verify(block.state_hash)
+            if state_entry.key.startswith(MEMBER_PREFIX) and state_entry.value is not None:
+                entry = snapshot.parse_member_entry(
+                    state_entry.key.removeprefix(MEMBER_PREFIX), decode(state_entry.value, MAX_MESSAGE_BYTES)
+                )
+                self.recorded_identities[entry.member_id] = entry.identity_id
+        self.entries, self.is_complete = {state_entry.key: state_entry.value for state_entry in step.entries}, False
+        tellers_value = self.entries.get(TELLERS_KEY)
+        teller_epoch, tellers = self.teller_epoch, self.tellers
+        if tellers_value is not None:
+            teller_epoch, tellers, *_ = decode(tellers_value, MAX_MESSAGE_BYTES)
+        signing_epoch = certificate.blocks[-1].teller_epoch
+        if signing_epoch != self.teller_epoch:
+            # The known tellers attest to the state, but only the block's own tellers can prove finality.
+            if signing_epoch != teller_epoch:
+                raise ProtocolError(
+                    RejectionReason.WRONG_SLOT, "the extract does not say who the tellers of this page are"
+                )
+            self._require_quorum(certificate, tellers)
+        self.teller_epoch, self.tellers, self.block = teller_epoch, tuple(tellers), block
+
+    def _require_quorum(self, certificate: FinalityCertificate, tellers: Sequence[bytes]) -> None:
+        """Raise ProtocolError (not_enough_finals) unless a quorum of `tellers` signed the certificate."""
+        last, signers = certificate.blocks[-1], set()
+        for final in certificate.finals:
+            if final.fields != {"teller_epoch": last.teller_epoch, "slot": last.slot, "page": last.block_id}:
+                raise ProtocolError(RejectionReason.WRONG_SLOT, "a final belongs to another page")
+            if final.member_id in tellers and self._is_valid_vote(final):
+                signers.add(final.member_id)
+        needed = quorum_size(len(tellers))
+        if len(signers) < needed:
+            detail = f"{len(signers)} tellers who are known have signed the page, {needed} are needed"
+            raise ProtocolError(RejectionReason.NOT_ENOUGH_FINALS, detail)
+
+    def _is_valid_vote(self, final: SignedStatement) -> bool:
+        """Return whether the vote is signed with its author's recorded key or a later one."""
+        log = self._identity_logs.get(final.member_id, ())
+        recorded = next(
+            (statement for statement in log if statement.statement_id == self.recorded_identities.get(final.member_id)),
+            None,
+        )
+        if recorded is None or final.epoch < recorded.epoch:  # A partial log could contradict the missing statements.
+            return False
+        identity = (
+            crypto_identity.resolve_identity(log, final.member_id, recorded.statement_id)
+            .with_any_branch()
+            .with_recorded_epoch(recorded.epoch)
+        )
+        try:
+            statements.verify_statement(final, self._genesis.coop_id, identity)
+        except ProtocolError:
+            return False
+        return True
+
+    def _get_identity(self, member_id: bytes) -> MemberIdentity | None:
+        log = self._identity_logs.get(member_id)
+        return (
+            None
+            if log is None
+            else crypto_identity.resolve_identity(log, member_id, self.recorded_identities.get(member_id))
+        )
+
+    def _replay_certificate(self, certificate: FinalityCertificate, entries: tuple[tuple[bytes, bytes], ...]) -> None:
+        """Validate a certificate against the full parent state, as a full node does."""
+        before = create_genesis_state(self._genesis)
+        if self.block is not None:
+            before = snapshot.restore_state(entries, self._genesis, self.block)
+        self.recorded_identities = {entry.member_id: entry.identity_id for entry in before.members.values()}
+        after = block_validation.verify_certificate(certificate, before, BlockContext(self._get_identity))
+        self.recorded_identities = {entry.member_id: entry.identity_id for entry in after.members.values()}
+        self.teller_epoch, self.tellers = after.teller_epoch, after.tellers
+        self.block = next(block for block in certificate.blocks if block.block_id == after.block_id)
+        self.entries, self.is_complete = dict(after.rows()), True

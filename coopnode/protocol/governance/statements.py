@@ -1,0 +1,336 @@
+"""Statements: individually signed messages that are gossiped to and stored by all nodes.
+
+Every statement is a map with `v`, `kind`, `member`, `epoch` (of the author's identity) and `revision`, signed with its
+kind as the domain. Each has a slot in which the highest (epoch, revision) wins, so authors can correct a statement
+without growing the set. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
+from coopnode.protocol.crypto.signing import SignedObject
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    BALLOT_LIST_PART_IDS,
+    MAX_BALLOT_LIST_PARTS,
+    MAX_BLOCK_ACTIONS,
+    MAX_COMMENTS,
+    MAX_COUNT_INDEX,
+    MAX_CRITERION_BYTES,
+    MAX_EARLIER_BALLOTS,
+    MAX_ENDPOINT_BYTES,
+    MAX_ENDPOINTS,
+    MAX_IDENTITY_STATEMENTS,
+    MAX_INT,
+    MAX_INVITATION_USES,
+    MAX_NAME_BYTES,
+    MAX_OPTIONS,
+    MAX_RELAYS,
+    MAX_REPLICA_BYTES,
+    MAX_SIGNED_BYTES,
+    MAX_STATEMENT_BYTES,
+    MAX_TEXT_BYTES,
+    MAX_TITLE_BYTES,
+)
+
+CONTACT, INVITATION, APPLICATION = "contact", "invitation", "application"
+PROPOSAL, SECOND, BALLOT, COMMENT, OUTCOME = "proposal", "second", "ballot", "comment", "outcome"
+BALLOT_LIST, EXHIBIT = "seen", "exhibit"
+ATTESTATION, LEAVE, REACTIVATE = "attestation", "leave", "wake"
+BLOCK, ACCEPT, SKIP, FINAL, RETURN, RECONVENE = "page", "accept", "skip", "final", "return", "reconvene"
+
+_MS = validation.integer(0, 2**53)
+_HASH = validation.binary(32)
+_MEMBER = validation.binary(MEMBER_ID_BYTES)
+_SLOT = validation.integer(1, 2**48)
+_CHAIN_SLOT = validation.integer(0, 2**48)
+_TELLER_EPOCH = validation.integer(0, 2**48)
+
+HEADER_FIELDS: dict[str, validation.FieldValidator] = {
+    "v": validation.integer(0, 255),
+    "kind": validation.text(1, 32),
+    "member": _MEMBER,
+    "epoch": validation.integer(0, 2**48),
+    "revision": validation.integer(0, MAX_INT),
+}
+
+
+def _validate_endpoint(value: Any, name: str) -> None:
+    validation.text(1, MAX_ENDPOINT_BYTES)(value, name)
+    if not value.startswith(("http://", "https://")):
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must begin with http:// or https://")
+
+
+def _validate_choice(value: Any, name: str) -> None:
+    """Validate a string, an integer or a list of option indexes. The poll's method decides which applies."""
+    if type(value) is str:
+        validation.text(1, 32)(value, name)
+    elif type(value) is int:
+        validation.integer(-(2**53), 2**53)(value, name)
+    else:
+        validation.array(validation.integer(0, MAX_OPTIONS), 0, MAX_OPTIONS)(value, name)
+
+
+def _validate_effect(value: Any, name: str) -> None:
+    """Validate that an effect has a `what` field. Its other fields are validated in `effects`."""
+    validation.check_fields(value, {"what": validation.text(1, 32)}, allow_extra=True)
+
+
+SLOT_BY_ID = "id"
+"""Slot field that stands for the statement's own ID, so that it is never superseded."""
+
+
+@dataclass(frozen=True, slots=True)
+class StatementSchema:
+    """The fields of one statement kind, and those that determine its slot."""
+
+    required: Mapping[str, validation.FieldValidator]
+    slot_fields: tuple[str, ...] = ()
+    optional: Mapping[str, validation.FieldValidator] | None = None
+    allow_extra: bool = False
+
+
+STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
+    # How to reach a member's node. Unknown fields are ignored for forward compatibility.
+    CONTACT: StatementSchema(
+        {
+            "name": validation.text(1, MAX_NAME_BYTES),
+            "endpoints": validation.array(_validate_endpoint, 0, MAX_ENDPOINTS),
+            "relays": validation.array(_MEMBER, 0, MAX_RELAYS),
+        },
+        optional={
+            "replica": validation.text(1, MAX_REPLICA_BYTES),
+            "mail_key": _HASH,
+            # The node was restored and asks for redelivery of all messages since this time.
+            "recall_ms": _MS,
+        },
+        allow_extra=True,
+    ),
+    PROPOSAL: StatementSchema(
+        {
+            "title": validation.text(1, MAX_TITLE_BYTES),
+            "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
+            "method": validation.text(1, 32),
+            "options": validation.array(validation.text(1, 100), 0, MAX_OPTIONS),
+            "seats": validation.integer(1, MAX_OPTIONS),
+            # Applies only if longer than the charter's voting window.
+            "window_ms": _MS,
+            "hidden": validation.boolean,
+            "review_ms": _MS,
+            "effect": _validate_effect,
+        },
+        # Each proposal has its own slot, so it cannot be edited.
+        slot_fields=("epoch", "revision"),
+    ),
+    SECOND: StatementSchema({"proposal": _HASH}, slot_fields=("proposal",)),
+    BALLOT: StatementSchema(
+        {"proposal": _HASH, "choice": _validate_choice},
+        slot_fields=("proposal",),
+        optional={"why": validation.text(1, 2000), "earlier": validation.packed_array(32, MAX_EARLIER_BALLOTS)},
+    ),
+    # The ballots that a teller had received by closing time; see `ballot_lists`.
+    BALLOT_LIST: StatementSchema(
+        {
+            "poll": _HASH,
+            "moment": validation.integer(0, MAX_COUNT_INDEX),
+            "part": validation.integer(0, MAX_BALLOT_LIST_PARTS - 1),
+            "parts": validation.integer(1, MAX_BALLOT_LIST_PARTS),
+            "whole": _HASH,
+            "count": validation.integer(0, MAX_BALLOT_LIST_PARTS * BALLOT_LIST_PART_IDS),
+            "ids": validation.packed_array(32, BALLOT_LIST_PART_IDS),
+        },
+        slot_fields=("poll", "moment", "part"),
+        optional={"base": _HASH, "without": validation.packed_array(32, BALLOT_LIST_PART_IDS)},
+    ),
+    # Listed ballots that other tellers' lists lack.
+    EXHIBIT: StatementSchema(
+        {
+            "poll": _HASH,
+            "moment": validation.integer(0, MAX_COUNT_INDEX),
+            "part": validation.integer(0, 255),
+            "ballots": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, 256),
+        },
+        slot_fields=("poll", "moment", "part"),
+    ),
+    COMMENT: StatementSchema(
+        {
+            "proposal": _HASH,
+            "number": validation.integer(0, MAX_COMMENTS - 1),
+            "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
+        },
+        slot_fields=("proposal", "number"),
+    ),
+    OUTCOME: StatementSchema(
+        {"proposal": _HASH, "text": validation.text(0, MAX_TEXT_BYTES, multiline=True)}, slot_fields=("proposal",)
+    ),
+    ATTESTATION: StatementSchema(
+        {
+            "about": _MEMBER,
+            "criterion": validation.text(1, MAX_CRITERION_BYTES),
+            "until_ms": _MS,
+            "why": validation.text(0, 2000),
+        },
+        slot_fields=("about", "criterion"),
+    ),
+    # Statements about one's own status name the latest known slot to prevent replay.
+    LEAVE: StatementSchema({"slot": _CHAIN_SLOT, "why": validation.text(0, 2000)}),
+    REACTIVATE: StatementSchema({"slot": _CHAIN_SLOT}),
+    INVITATION: StatementSchema(
+        {
+            "nonce": validation.binary(16),
+            "until_ms": _MS,
+            "uses": validation.integer(1, MAX_INVITATION_USES),
+        },
+        slot_fields=("nonce",),
+    ),
+    APPLICATION: StatementSchema(
+        {
+            "invitation": _HASH,
+            "name": validation.text(1, MAX_NAME_BYTES),
+            "log": validation.array(validation.blob(65, MAX_SIGNED_BYTES), 1, MAX_IDENTITY_STATEMENTS),
+        },
+        slot_fields=("invitation",),
+        # Apply to trade without voting rights.
+        optional={"associate": validation.boolean},
+    ),
+    # Conflicting proposals and votes must all be kept as evidence, so each proposal has its own slot and each vote has
+    # one per block.
+    BLOCK: StatementSchema(
+        {
+            "teller_epoch": _TELLER_EPOCH,
+            "slot": _SLOT,
+            "parent": _HASH,
+            "time_ms": _MS,
+            "acts": validation.array(
+                lambda value, name: validation.check_fields(value, {}, allow_extra=True), 0, MAX_BLOCK_ACTIONS
+            ),
+            "state": _HASH,
+        },
+        slot_fields=(SLOT_BY_ID,),
+    ),
+    ACCEPT: StatementSchema(
+        {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "page": _HASH}, slot_fields=("teller_epoch", "slot", "page")
+    ),
+    SKIP: StatementSchema({"teller_epoch": _TELLER_EPOCH, "slot": _SLOT}, slot_fields=("teller_epoch", "slot")),
+    FINAL: StatementSchema(
+        {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "page": _HASH}, slot_fields=("teller_epoch", "slot", "page")
+    ),
+    RETURN: StatementSchema({"slot": _CHAIN_SLOT, "nonce": validation.binary(16)}),
+    RECONVENE: StatementSchema({"parent": _HASH, "said_ms": _MS}),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class SignedStatement:
+    """A decoded statement. Check its signature with `verify_statement`."""
+
+    signed: SignedObject
+    statement_id: bytes
+    kind: str
+    member_id: bytes
+    epoch: int
+    revision: int
+    fields: dict[str, Any]
+
+    @property
+    def order(self) -> tuple[int, int]:
+        """(epoch, revision). The highest wins within a slot."""
+        return (self.epoch, self.revision)
+
+    @property
+    def slot(self) -> bytes:
+        """The 32-byte key under which newer statements supersede this one."""
+        values = {**self.fields, "epoch": self.epoch, "revision": self.revision, SLOT_BY_ID: self.statement_id}
+        return compute_slot(
+            self.kind, self.member_id, *(values[name] for name in STATEMENT_SCHEMAS[self.kind].slot_fields)
+        )
+
+
+def compute_slot(kind: str, member_id: bytes, *values: Any) -> bytes:
+    """Return the slot for a statement kind, its author and the values of its slot fields."""
+    return hashlib.sha256(encode([kind, member_id, *values])).digest()
+
+
+def sign_statement(
+    kind: str, *, member_id: bytes, epoch: int, revision: int, coop_id: bytes, seed: bytes, fields: dict[str, Any]
+) -> SignedStatement:
+    """Create and sign a statement. Raises ProtocolError for invalid fields, which may be user input."""
+    value = {"v": 1, "kind": kind, "member": member_id, "epoch": epoch, "revision": revision, **fields}
+    return decode_statement(signing.sign_object(kind, coop_id, encode(value), seed).to_bytes())
+
+
+def decode_statement(data: bytes) -> SignedStatement:
+    """Decode a statement of any kind without checking its signature.
+
+    Raises ProtocolError for invalid encoding or shape, unknown_kind or wrong_version.
+    """
+    signed = signing.parse_signed_object(data, MAX_STATEMENT_BYTES)
+    value = decode(signed.body, MAX_STATEMENT_BYTES)
+    validation.check_fields(value, HEADER_FIELDS, allow_extra=True)
+    schema = STATEMENT_SCHEMAS.get(value["kind"])
+    if schema is None:
+        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"statements of kind '{value['kind']}' are not known here")
+    if value["v"] != 1:
+        raise ProtocolError(
+            RejectionReason.WRONG_VERSION, f"a {value['kind']} of version {value['v']} is not known here"
+        )
+    validation.check_fields(
+        value, {**HEADER_FIELDS, **schema.required}, dict(schema.optional or {}), allow_extra=schema.allow_extra
+    )
+    fields = {name: item for name, item in value.items() if name not in HEADER_FIELDS}
+    return SignedStatement(
+        signed, signed.object_id, value["kind"], value["member"], value["epoch"], value["revision"], fields
+    )
+
+
+def decode_statement_as(data: bytes, kind: str) -> SignedStatement:
+    """Decode a statement and raise ProtocolError (unknown_kind) unless it is of the given kind."""
+    statement = decode_statement(data)
+    if statement.kind != kind:
+        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"a {kind} was expected, not a {statement.kind}")
+    return statement
+
+
+def verify_statement(statement: SignedStatement, coop_id: bytes, identity: MemberIdentity) -> None:
+    """Verify the author's signature. Raises ProtocolError (bad_signature, epoch_not_fenced, identity_frozen)."""
+    identity.verify(statement.signed, statement.kind, coop_id, statement.epoch)
+
+
+def check_statement_supersedes(new: SignedStatement, current: SignedStatement | None) -> None:
+    """Raise ProtocolError unless `new` is newer than `current`.
+
+    The reason is superseded for an older or identical statement, and equivocation for different content at the same
+    epoch and revision.
+    """
+    if current is None or new.order > current.order:
+        return
+    if new.order == current.order and new.statement_id != current.statement_id:
+        raise ProtocolError(
+            RejectionReason.EQUIVOCATION, f"the author signed two different {new.kind}s with one revision"
+        )
+    raise ProtocolError(RejectionReason.SUPERSEDED, f"a later {new.kind} of this author is known")
+
+
+IdentityLookup = Callable[[bytes], MemberIdentity | None]
+"""Returns a member's identity, or None if it is unknown."""
+
+
+def verify_author(statement: SignedStatement, coop_id: bytes, get_identity: IdentityLookup) -> None:
+    """Look up the author's identity and verify the signature.
+
+    Raises ProtocolError (unknown_author), or as `verify_statement` does.
+    """
+    identity = get_identity(statement.member_id)
+    if identity is None:
+        raise ProtocolError(
+            RejectionReason.UNKNOWN_AUTHOR, f"the identity of the {statement.kind}'s author is not known here"
+        )
+    verify_statement(statement, coop_id, identity)

@@ -1,0 +1,30 @@
+"""Yes/no motions.
+
+A threshold of 5000 basis points must be exceeded; a higher one only has to be reached. The quorum is checked elsewhere.
+See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from coopnode.protocol.governance.tally.question import BallotChoice, MethodResult, PollQuestion, invalid_choice_error
+
+YES, NO = "yes", "no"
+HALF_BP = 5_000
+BASIS_POINTS = 10_000
+
+
+def check_yes_no(question: PollQuestion, choice: BallotChoice) -> None:
+    """Raise ProtocolError (wrong_choice) unless the choice is yes or no."""
+    if choice not in (YES, NO):
+        raise invalid_choice_error("a ballot on a motion says yes, no or abstain")
+
+
+def count_yes_no(question: PollQuestion, ballots: Mapping[str, int]) -> MethodResult:
+    """Compare the share of yes among yes and no votes with the threshold."""
+    yes, no = ballots.get(YES, 0), ballots.get(NO, 0)
+    # Cross-multiply to avoid rounding.
+    actual, required = yes * BASIS_POINTS, (yes + no) * question.threshold_bp
+    passed = actual > required or (actual == required and question.threshold_bp > HALF_BP)
+    return passed, (), (("votes", (), (), (yes, no)),)

@@ -1,0 +1,27 @@
+"""Numeric polls, decided by the lower median.
+
+Unlike the mean, the median is robust to outliers and gives voters no incentive to misstate their preference. See
+protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+
+from coopnode.protocol.governance.tally.question import BallotChoice, MethodResult, PollQuestion, invalid_choice_error
+
+
+def check_number(question: PollQuestion, choice: BallotChoice) -> None:
+    """Raise ProtocolError (wrong_choice) unless the choice is an integer within the question's bounds."""
+    if type(choice) is not int or not question.low <= choice <= question.high:
+        raise invalid_choice_error(f"a ballot names a whole number from {question.low} to {question.high}, or abstains")
+
+
+def count_median(question: PollQuestion, ballots: Mapping[int, int]) -> MethodResult:
+    """Return the lower median."""
+    values = sorted(Counter(ballots).elements())
+    median = values[(len(values) - 1) // 2]
+    below = sum(number < median for number in values)
+    equal = ballots[median]
+    return True, (median,), (("median", (), (median,), (below, equal, len(values) - below - equal)),)

@@ -1,0 +1,70 @@
+"""Types shared by all voting methods.
+
+Options are identified by their zero-based index in the proposal. All values are integers or strings, so results can be
+encoded, signed and compared byte for byte. See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+
+ABSTAIN = "abstain"
+
+BallotChoice = str | int | list[int] | tuple[int, ...]
+"""Decoded content of a ballot: a string, an integer or a list of integers."""
+
+CountRound = tuple[str, tuple[int, ...], tuple[int, ...], tuple[int, ...]]
+"""One round of a count: (kind, options affected, options chosen, figures).
+
+The contents for each method are defined in protocol/spec/voting.md.
+"""
+
+MethodResult = tuple[bool, tuple[int, ...], tuple[CountRound, ...]]
+"""The last three fields of a `CountResult`."""
+
+
+@dataclass(frozen=True, slots=True)
+class PollQuestion:
+    """Parameters of a count. Each method uses only the fields it needs."""
+
+    method: str
+    option_count: int
+    """0 for yes_no and number."""
+    seats: int
+    """Number of winners; 1 for most methods."""
+    tie_break_order: tuple[int, ...]
+    """All option indexes in an order published in advance. The earlier option wins a remaining tie."""
+    threshold_bp: int
+    """For yes_no: required share of yes among yes and no. 5000 must be exceeded; higher values reached."""
+    low: int
+    """For number: the lowest allowed value."""
+    high: int
+    """For number: the highest allowed value."""
+
+
+@dataclass(frozen=True, slots=True)
+class CountResult:
+    """Result of counting ballots, regardless of quorum."""
+
+    voters: int
+    """Number of ballots, including abstentions."""
+    abstain: int
+    passed: bool
+    """For yes_no, whether the threshold was met; otherwise whether there is a winner."""
+    chosen: tuple[int, ...]
+    """Indexes of the winning options in order of election, or the median for number."""
+    rounds: tuple[CountRound, ...]
+
+
+def invalid_choice_error(detail: str) -> ProtocolError:
+    """Return the error for an invalid ballot choice."""
+    return ProtocolError(RejectionReason.WRONG_CHOICE, detail)
+
+
+def parse_choice_list(choice: BallotChoice) -> tuple[int, ...]:
+    """Return the choice as a tuple. Raises ProtocolError (wrong_choice) unless it is a list of integers."""
+    if not isinstance(choice, list | tuple) or any(type(element) is not int for element in choice):
+        raise invalid_choice_error("a ballot on this question is a list of whole numbers, or abstain")
+    return tuple(choice)

@@ -1,0 +1,110 @@
+"""Scottish single transferable vote (STV), for one or more seats.
+
+Follows the Scottish Local Government Elections Order 2007 (SSI 2007/42), schedule 1, part III. Vote values are integers
+in units of 1/100000.
+
+- Rule 45: each ballot starts as one vote for its first preference.
+- Rule 46: the quota is floor(ballots / (seats + 1)) + 1.
+- Rule 47: an option that has the quota after a stage is elected.
+- Rule 48: a surplus transfers all ballots at surplus * value / votes, truncated to five decimals.
+- Rule 49: the largest surplus transfers first; ties go by the latest stage at which the votes differed.
+- Rule 50: with no surplus left, the lowest option is excluded and its ballots transfer at their value.
+- Rule 51: ties for exclusion go by the latest stage at which the votes differed.
+- Rule 52: when as many options remain as seats, they are elected without further transfers.
+
+Where rules 49 and 51 call for drawing lots, the published tie-break order decides. See protocol/spec/voting.md.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+
+from coopnode.protocol.governance.tally.question import (
+    BallotChoice,
+    CountRound,
+    MethodResult,
+    PollQuestion,
+    invalid_choice_error,
+    parse_choice_list,
+)
+from coopnode.protocol.limits import STV_VOTE_SCALE
+
+
+def check_ranking(question: PollQuestion, choice: BallotChoice) -> None:
+    """Raise ProtocolError (wrong_choice) unless the choice is a non-empty list of distinct option indexes."""
+    options = parse_choice_list(choice)
+    if not options or len(set(options)) != len(options) or min(options) < 0 or max(options) >= question.option_count:
+        raise invalid_choice_error("a ballot lists options, the best first and each once, or abstains")
+
+
+def count_stv(question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> MethodResult:
+    """Fill the seats stage by stage, recording each stage as a round."""
+    stv = _StvCount(question, ballots)
+    while len(stv.elected) < question.seats:
+        stv.run_stage()
+    return True, tuple(stv.elected), tuple(stv.rounds)
+
+
+class _StvCount:
+    """State of an STV count in progress."""
+
+    def __init__(self, question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> None:
+        self.seats = question.seats
+        self.tie_break_order = question.tie_break_order
+        self.total = sum(ballots.values()) * STV_VOTE_SCALE
+        self.quota = (sum(ballots.values()) // (question.seats + 1) + 1) * STV_VOTE_SCALE
+        self.elected: list[int] = []
+        self.continuing = set(question.tie_break_order)
+        self.votes = [0] * question.option_count
+        self.rounds: list[CountRound] = []
+        # Per option: (remaining preferences, ballot value) -> number of ballots. Used preferences are dropped so that
+        # identical ballots merge and transfer together.
+        self.piles: list[dict[tuple[tuple[int, ...], int], int]] = [defaultdict(int) for _ in self.votes]
+        for ranking, count in ballots.items():
+            self._assign_ballots(ranking, STV_VOTE_SCALE, count)
+        self._end_stage("first", ())
+
+    def run_stage(self) -> None:
+        """Transfer the largest surplus or, if there is none, exclude the lowest option."""
+        with_surplus = [option for option in self.elected if self.votes[option] > self.quota]
+        if with_surplus:
+            option = max(with_surplus, key=self._rank_key)
+            self._transfer_pile(option, self.votes[option] - self.quota, self.votes[option])
+            self.votes[option] = self.quota
+            self._end_stage("surplus", (option,))
+        else:
+            option = min(self.continuing, key=self._rank_key)
+            self.continuing.remove(option)
+            self._transfer_pile(option, 1, 1)
+            self.votes[option] = 0
+            self._end_stage("excluded", (option,))
+
+    def _transfer_pile(self, option: int, numerator: int, denominator: int) -> None:
+        """Transfer all ballots of `option` at `numerator / denominator` of their value."""
+        pile, self.piles[option] = self.piles[option], {}
+        for (ranking, value), count in pile.items():
+            self._assign_ballots(ranking[1:], value * numerator // denominator, count)
+
+    def _assign_ballots(self, ranking: tuple[int, ...], value: int, count: int) -> None:
+        """Assign identical ballots to their next continuing preference. Without one they are exhausted."""
+        for index, option in enumerate(ranking):
+            if option in self.continuing:
+                self.piles[option][ranking[index:], value] += count
+                self.votes[option] += value * count
+                return
+
+    def _end_stage(self, kind: str, transferred: tuple[int, ...]) -> None:
+        """Elect options that have the quota, or all remaining ones if they fill the seats, and record the round."""
+        order = sorted(self.continuing, key=self._rank_key, reverse=True)
+        elected = [option for option in order if self.votes[option] >= self.quota]
+        if len(order) == self.seats - len(self.elected):
+            elected = order
+        self.elected += elected
+        self.continuing.difference_update(elected)
+        self.rounds.append((kind, transferred, tuple(elected), (*self.votes, self.total - sum(self.votes))))
+
+    def _rank_key(self, option: int) -> tuple[int, ...]:
+        """Return a sort key: current votes, votes at each earlier stage (latest first), then tie-break order."""
+        history = (votes[option] for _, _, _, votes in reversed(self.rounds))
+        return (self.votes[option], *history, -self.tie_break_order.index(option))

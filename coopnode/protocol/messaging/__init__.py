@@ -1,0 +1,1 @@
+"""Encrypted direct messages between members. See protocol/spec/messaging.md."""

@@ -1,0 +1,188 @@
+"""Transport packets for direct messages: encrypted envelopes, receipts and relay fetch requests.
+
+Each packet is signed by its sender and names its recipient, so relays can enforce quotas. A relay learns only sender,
+recipient and size. Only the recipient's receipt proves delivery; a relay's acknowledgment does not. See
+protocol/spec/messaging.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import encryption, keys, signing
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
+from coopnode.protocol.crypto.signing import SignedObject
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    MAX_BATCH_PACKETS,
+    MAX_DIRECT_MESSAGE_BYTES,
+    MAX_ENVELOPE_BYTES,
+    MAX_FETCH_ACKS,
+    MAX_PACKET_BATCH_BYTES,
+)
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage
+
+ENVELOPE, RECEIPT, FETCH = "envelope", "receipt", "call"
+KEY_ID_BYTES = 8
+_HASH = validation.binary(32)
+_MS = validation.integer(0, 2**53)
+
+_HEADER_FIELDS: dict[str, validation.FieldValidator] = {
+    "v": validation.integer(0, 255),
+    "kind": validation.one_of(ENVELOPE, RECEIPT, FETCH),
+    "member": validation.binary(MEMBER_ID_BYTES),
+    "epoch": validation.integer(0, 2**48),
+    "to": validation.binary(MEMBER_ID_BYTES),
+}
+_KIND_FIELDS: dict[str, dict[str, validation.FieldValidator]] = {
+    ENVELOPE: {
+        "letter": _HASH,
+        "key": validation.binary(KEY_ID_BYTES),
+        "wrapped": validation.binary(encryption.WRAPPED_BYTES),
+        "box": validation.blob(encryption.TAG_BYTES + 1, MAX_DIRECT_MESSAGE_BYTES + encryption.TAG_BYTES),
+        # On redelivery, the original receipt proves that and when the message was received.
+        "receipt": validation.nullable(validation.blob(65, 512)),
+    },
+    RECEIPT: {"letter": _HASH, "at_ms": _MS},
+    # `to` is the relay and `done` lists the packets it may delete. There is no timestamp: a replay only yields
+    # encrypted messages, and a wrong clock must not block delivery.
+    FETCH: {"done": validation.packed_array(32, MAX_FETCH_ACKS)},
+}
+_BATCH = validation.array(validation.blob(65, MAX_ENVELOPE_BYTES), 0, MAX_BATCH_PACKETS)
+_RESULTS = validation.array(
+    validation.tuple_of(("verdict", validation.text(1, 32)), ("data", validation.blob(0, 1024))), 0, MAX_BATCH_PACKETS
+)
+
+RECEIVED, STORED = "received", "kept"
+"""Delivery statuses: received by the recipient (with a receipt) or stored by a relay. Others are rejection reasons."""
+
+
+@dataclass(frozen=True, slots=True)
+class MessagePacket:
+    """A decoded envelope, receipt or fetch request. Check its signature with `verify_packet`."""
+
+    signed: SignedObject
+    packet_id: bytes
+    kind: str
+    member_id: bytes
+    """ID of the sender."""
+    epoch: int
+    recipient_id: bytes
+    fields: Mapping[str, Any]
+
+    def to_bytes(self) -> bytes:
+        """Return the wire encoding."""
+        return self.signed.to_bytes()
+
+
+def decode_packet(data: bytes) -> MessagePacket:
+    """Decode a packet without checking its signature.
+
+    Raises ProtocolError for invalid encoding, version or shape.
+    """
+    signed = signing.parse_signed_object(data, MAX_ENVELOPE_BYTES - keys.SIGNATURE_BYTES)
+    value = decode(signed.body, MAX_ENVELOPE_BYTES)
+    validation.check_fields(value, _HEADER_FIELDS, allow_extra=True)
+    validation.check_version(value, f"{value['kind']}")
+    validation.check_fields(value, _HEADER_FIELDS | _KIND_FIELDS[value["kind"]])
+    fields = {name: value[name] for name in _KIND_FIELDS[value["kind"]]}
+    return MessagePacket(signed, signed.object_id, value["kind"], value["member"], value["epoch"], value["to"], fields)
+
+
+def sign_packet(
+    kind: str, *, member_id: bytes, epoch: int, recipient_id: bytes, coop_id: bytes, seed: bytes, **fields: Any
+) -> MessagePacket:
+    """Create and sign a packet."""
+    value = {"v": 1, "kind": kind, "member": member_id, "epoch": epoch, "to": recipient_id, **fields}
+    return decode_packet(signing.sign_object(kind, coop_id, encode(value), seed).to_bytes())
+
+
+def verify_packet(packet: MessagePacket, coop_id: bytes, identity: MemberIdentity) -> None:
+    """Verify the sender's signature. Raises ProtocolError (bad_signature, epoch_not_fenced, identity_frozen)."""
+    identity.verify(packet.signed, packet.kind, coop_id, packet.epoch)
+
+
+# Envelopes
+
+
+def encrypt_envelope(
+    message: DirectMessage,
+    private: bytes | None,
+    *,
+    member_id: bytes,
+    recipient_id: bytes,
+    public_key: bytes,
+    epoch: int,
+    coop_id: bytes,
+    seed: bytes,
+    content_key: bytes,
+    receipt: bytes | None = None,
+) -> MessagePacket:
+    """Encrypt a message for `recipient_id`, whose encryption key is `public_key`.
+
+    `content_key` is 32 random bytes used only for this message. The sender `member_id` is the author, or a member
+    returning a message that its author lost. Pass `receipt` when resending an acknowledged message. Raises
+    ProtocolError (bad_key).
+    """
+    hpke_info = encryption.build_hpke_info(coop_id, member_id, recipient_id, message.message_id)
+    return sign_packet(
+        ENVELOPE,
+        member_id=member_id,
+        epoch=epoch,
+        recipient_id=recipient_id,
+        coop_id=coop_id,
+        seed=seed,
+        letter=message.message_id,
+        key=keys.compute_key_id(public_key),
+        wrapped=encryption.wrap_key(content_key, public_key, hpke_info),
+        box=encryption.encrypt_content(messages.encode_plaintext(message, private), message.message_id, content_key),
+        receipt=receipt,
+    )
+
+
+def decrypt_envelope(envelope: MessagePacket, coop_id: bytes, private_key: bytes) -> tuple[DirectMessage, bytes | None]:
+    """Decrypt an envelope and return the unverified message with its private part.
+
+    Raises ProtocolError (not_opened; proof_mismatch for a wrong message ID), or if the message is invalid.
+    """
+    message_id = envelope.fields["letter"]
+    hpke_info = encryption.build_hpke_info(coop_id, envelope.member_id, envelope.recipient_id, message_id)
+    content_key = encryption.unwrap_key(envelope.fields["wrapped"], private_key, hpke_info)
+    message, private = messages.decode_plaintext(
+        encryption.decrypt_content(envelope.fields["box"], message_id, content_key)
+    )
+    if message.message_id != message_id:
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the envelope holds another letter than it names")
+    return message, private
+
+
+# Batches and delivery results
+
+
+def encode_packet_batch(packets: list[bytes]) -> bytes:
+    """Encode packets for a delivery request or a fetch response."""
+    return encode(packets)
+
+
+def decode_packet_batch(data: bytes) -> list[bytes]:
+    """Decode a batch of packets. Raises ProtocolError if it is malformed."""
+    packets: list[bytes] = decode(data, MAX_PACKET_BATCH_BYTES)
+    _BATCH(packets, "mail")
+    return packets
+
+
+def encode_delivery_results(results: list[tuple[str, bytes]]) -> bytes:
+    """Encode one (status, data) per packet. The data is the receipt for RECEIVED or the rejection detail."""
+    return encode([list(result) for result in results])
+
+
+def decode_delivery_results(data: bytes) -> list[tuple[str, bytes]]:
+    """Decode delivery results. Raises ProtocolError if they are malformed."""
+    results = decode(data, MAX_PACKET_BATCH_BYTES)
+    _RESULTS(results, "answers")
+    return [(status, detail) for status, detail in results]

@@ -1,0 +1,244 @@
+"""Signed direct messages between parties.
+
+Within a thread, each author numbers their messages and states how many they have read from each other party. This
+vector clock reveals lost, duplicate and late messages and defines a causal order. Encryption and delivery are handled
+elsewhere. See protocol/spec/messaging.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES, MemberIdentity
+from coopnode.protocol.crypto.signing import SignedObject
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import InternalError, ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_DIRECT_MESSAGE_BYTES, MAX_MESSAGES_PER_THREAD, MAX_PARTIES, MAX_PRIVATE_BYTES
+
+MESSAGE_DOMAIN = "letter"
+THREAD_ID_BYTES = 16
+SALT_BYTES = 16
+PARTY_ID_BYTES = MEMBER_ID_BYTES + 1
+"""A party ID is a member ID plus a seat: 0 for the member, higher for guests hosted by its node."""
+
+_PARTY = validation.binary(PARTY_ID_BYTES)
+_NUMBER = validation.integer(0, MAX_MESSAGES_PER_THREAD - 1)
+_FIELDS: dict[str, validation.FieldValidator] = {
+    "v": validation.integer(1, 1),
+    "kind": validation.text(1, 32),
+    "author": _PARTY,
+    "epoch": validation.integer(0, 2**48),
+    "thread": validation.binary(THREAD_ID_BYTES),
+    "number": _NUMBER,
+    "to": validation.array(_PARTY, 1, MAX_PARTIES),
+    "read": validation.array(validation.integer(0, MAX_MESSAGES_PER_THREAD), 1, MAX_PARTIES),
+    "sent_ms": validation.integer(0, 2**53),
+    "salt": validation.binary(SALT_BYTES),
+    "private": validation.nullable(validation.binary(32)),
+    "body": lambda value, name: validation.check_fields(value, {}, allow_extra=True),
+}
+_CONTENT: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("letter", validation.blob(65, MAX_DIRECT_MESSAGE_BYTES)),
+    ("private", validation.nullable(validation.blob(SALT_BYTES + 1, MAX_PRIVATE_BYTES))),
+)
+
+
+def make_party_id(member_id: bytes, seat: int = 0) -> bytes:
+    """Return the 21-byte party ID for a member and seat."""
+    if len(member_id) != MEMBER_ID_BYTES:
+        raise InternalError("a member id has 20 bytes")
+    return member_id + bytes([seat])
+
+
+def get_party_member_id(party_id: bytes) -> bytes:
+    """Return the ID of the member whose node signs for a party."""
+    return party_id[:MEMBER_ID_BYTES]
+
+
+@dataclass(frozen=True, slots=True)
+class DirectMessage:
+    """A decoded direct message. Check its signature with `verify_direct_message`."""
+
+    signed: SignedObject
+    message_id: bytes
+    kind: str
+    author: bytes
+    epoch: int
+    thread_id: bytes
+    number: int
+    recipients: tuple[bytes, ...]
+    read_counts: tuple[int, ...]
+    """For each recipient, the number of their messages in this thread that the author had read."""
+    sent_at_ms: int
+    """According to the author's clock."""
+    private_hash: bytes | None
+    body: dict[str, Any]
+
+    @property
+    def member_id(self) -> bytes:
+        """ID of the member who signed the message."""
+        return get_party_member_id(self.author)
+
+    @property
+    def parties(self) -> frozenset[bytes]:
+        """The author and all recipients."""
+        return frozenset((self.author, *self.recipients))
+
+    @property
+    def starts_thread(self) -> bool:
+        """Whether this is the author's first message and they had read nothing in the thread."""
+        return self.number == 0 and not any(self.read_counts)
+
+    def get_read_count(self, party_id: bytes) -> int:
+        """Return how many of a party's messages the author had read."""
+        return self.read_counts[self.recipients.index(party_id)]
+
+
+def sign_direct_message(
+    kind: str,
+    body: Mapping[str, Any],
+    *,
+    author: bytes,
+    epoch: int,
+    thread_id: bytes,
+    number: int,
+    read_counts: Mapping[bytes, int],
+    sent_at_ms: int,
+    salt: bytes,
+    coop_id: bytes,
+    seed: bytes,
+    private: bytes | None = None,
+) -> DirectMessage:
+    """Create and sign a direct message.
+
+    `read_counts` maps each recipient to the number of their messages read. `private` comes from `encode_private_part`.
+    Raises ProtocolError if the message is invalid or too large, since it may contain user input.
+    """
+    parties = sorted(read_counts)
+    value = {
+        "v": 1,
+        "kind": kind,
+        "author": author,
+        "epoch": epoch,
+        "thread": thread_id,
+        "number": number,
+        "to": parties,
+        "read": [read_counts[party_id] for party_id in parties],
+        "sent_ms": sent_at_ms,
+        "salt": salt,
+        "private": None if private is None else hashlib.sha256(private).digest(),
+        "body": dict(body),
+    }
+    message = decode_direct_message(signing.sign_object(MESSAGE_DOMAIN, coop_id, encode(value), seed).to_bytes())
+    if len(encode_plaintext(message, private)) > MAX_DIRECT_MESSAGE_BYTES:
+        raise ProtocolError(
+            RejectionReason.TOO_LARGE, f"a letter has at most {MAX_DIRECT_MESSAGE_BYTES} bytes with its private part"
+        )
+    return message
+
+
+def decode_direct_message(data: bytes) -> DirectMessage:
+    """Decode a direct message without checking its signature or its kind-specific body.
+
+    Raises ProtocolError for invalid encoding, version or shape, or (not_canonical) for unsorted recipients.
+    """
+    signed = signing.parse_signed_object(data, MAX_DIRECT_MESSAGE_BYTES)
+    value = decode(signed.body, MAX_DIRECT_MESSAGE_BYTES)
+    validation.check_version(value, "a letter")
+    validation.check_fields(value, _FIELDS)
+    recipients = value["to"]
+    if len(recipients) != len(value["read"]):
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'read' must have one number for each party of 'to'")
+    if any(first >= second for first, second in pairwise(recipients)) or value["author"] in recipients:
+        raise ProtocolError(RejectionReason.NOT_CANONICAL, "'to' names others than the author, each once, in order")
+    return DirectMessage(
+        signed,
+        signed.object_id,
+        value["kind"],
+        value["author"],
+        value["epoch"],
+        value["thread"],
+        value["number"],
+        tuple(recipients),
+        tuple(value["read"]),
+        value["sent_ms"],
+        value["private"],
+        value["body"],
+    )
+
+
+def verify_direct_message(message: DirectMessage, coop_id: bytes, identity: MemberIdentity) -> None:
+    """Verify the author's signature. Raises ProtocolError (bad_signature, epoch_not_fenced, identity_frozen)."""
+    identity.verify(message.signed, MESSAGE_DOMAIN, coop_id, message.epoch)
+
+
+# Erasable personal data
+
+
+def encode_private_part(private: Mapping[str, Any], salt: bytes) -> bytes:
+    """Encode personal data that can later be erased without invalidating the signature.
+
+    The message contains only its hash. `salt` is 16 random bytes that prevent guessing.
+    """
+    if len(salt) != SALT_BYTES:
+        raise InternalError("a salt has 16 bytes")
+    return salt + encode(dict(private))
+
+
+def decode_private_part(message: DirectMessage, private: bytes | None) -> dict[str, Any]:
+    """Return a message's private data, or {} if there is none or it was erased.
+
+    Raises ProtocolError for invalid encoding, or (proof_mismatch) if it does not match the signed hash.
+    """
+    if private is None:
+        return {}
+    if hashlib.sha256(private).digest() != message.private_hash:
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the private part does not belong to this letter")
+    value: dict[str, Any] = decode(private[SALT_BYTES:], MAX_PRIVATE_BYTES)
+    validation.check_fields(value, {}, allow_extra=True)
+    return value
+
+
+def encode_plaintext(message: DirectMessage, private: bytes | None) -> bytes:
+    """Encode a message and its private part for encryption."""
+    return encode([message.signed.to_bytes(), private])
+
+
+def decode_plaintext(content: bytes) -> tuple[DirectMessage, bytes | None]:
+    """Decode a decrypted message and its private part. Raises ProtocolError if either is invalid."""
+    data, private = validation.check_row(decode(content, MAX_DIRECT_MESSAGE_BYTES), _CONTENT)
+    message = decode_direct_message(data)
+    decode_private_part(message, private)
+    return message, private
+
+
+# Ordering
+
+
+def merge_messages(leading: Sequence[DirectMessage], other: Sequence[DirectMessage]) -> list[DirectMessage]:
+    """Merge two parties' messages into the order in which the `leading` party processed them.
+
+    Both sequences must be ordered by number, without gaps. Of two concurrent messages the leading party's comes first,
+    so its order never changes and the other party converges to it. The result ends before the first message that
+    depends on a missing one.
+    """
+    merged: list[DirectMessage] = []
+    merged_count = 0
+    for message in leading:
+        (read_count,) = message.read_counts
+        if read_count > len(other):
+            return merged
+        merged += other[merged_count:read_count]
+        merged_count = max(merged_count, read_count)
+        merged.append(message)
+    for message in other[merged_count:]:
+        if message.read_counts[0] > len(leading):
+            return merged
+        merged.append(message)
+    return merged

@@ -1,0 +1,112 @@
+"""Storefront licenses and commissions.
+
+A license covers only its author's own goods, so licenses cannot chain or form cycles. See protocol/spec/catalog.md and
+protocol/spec/orders.md.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import discounts, records
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_PRICE_MINOR, MAX_TEXT_BYTES
+from coopnode.protocol.messaging.messages import THREAD_ID_BYTES
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import compute_total
+
+LICENSE = "licence"
+"""Kind of license policies and of the messages that request one."""
+COMMISSION = "commission"
+"""Kind of the messages in which a seller reports a commission to a storefront."""
+BASIS_POINTS = 10_000
+LicenseRule = Mapping[str, Any]
+"""A decoded license record."""
+
+_KEY = validation.text(1, MAX_KEY_BYTES)
+_TEXT = validation.text(1, MAX_TEXT_BYTES, multiline=True)
+
+
+@dataclass(frozen=True, slots=True)
+class StorefrontOperator:
+    """The attributes of a storefront's operator that licenses depend on."""
+
+    member_id: bytes
+    country: str = ""
+    """Country from the operator's profile, or "" if unset."""
+
+
+def get_commission_bp(
+    rules: Iterable[LicenseRule], operator: StorefrontOperator, sku: str, listing: Mapping[str, Any], now_ms: int
+) -> int | None:
+    """Return the storefront's commission in basis points, or None if it has no license for the listing.
+
+    If several licenses match, the highest rate applies.
+    """
+    rates = [
+        int(rule.get("commission_bp", 0))
+        for rule in rules
+        if operator.member_id in rule.get("members", (operator.member_id,))
+        and operator.country in rule.get("countries", (operator.country,))
+        and discounts.matches_listing(rule, sku, listing)
+        and now_ms <= rule.get("until_ms", now_ms)
+    ]
+    return max(rates, default=None)
+
+
+def calculate_commission_minor(order: OrderState) -> int:
+    """Return the commission on the goods that the buyer keeps, excluding tax and shipping.
+
+    Calculated once per rate and rounded half up.
+    """
+    by_rate: defaultdict[int, list[tuple[Mapping[str, Any], int]]] = defaultdict(list)
+    for line in order.lines:
+        by_rate[line.quoted.get("commission_bp", 0)].append((line.quoted, order.get_billable_quantity(line)))
+    shares = (2 * compute_total(rows).net_minor * rate_bp + BASIS_POINTS for rate_bp, rows in by_rate.items())
+    return sum(share // (2 * BASIS_POINTS) for share in shares)
+
+
+# Messages
+
+
+def check_license_request(body: LicenseRule) -> None:
+    """Validate the body of a license request. Raises ProtocolError (wrong_shape, out_of_range)."""
+    validation.check_fields(dict(body), {"storefront": _KEY}, {"text": _TEXT}, allow_extra=True)
+
+
+def check_license_denial(body: LicenseRule) -> None:
+    """Validate the body of a denial. Approval needs no message: the seller publishes the license."""
+    validation.check_fields(dict(body), {"why": _TEXT}, allow_extra=True)
+
+
+def derive_commission_thread_id(order_id: bytes) -> bytes:
+    """Return the ID of the thread in which the commission for an order is reported."""
+    return hashlib.sha256(b"coopnode/commission/v1\0" + order_id).digest()[:THREAD_ID_BYTES]
+
+
+def check_commission(body: LicenseRule, thread_id: bytes) -> None:
+    """Validate a commission report. Raises ProtocolError (wrong_shape, out_of_range).
+
+    Each order has exactly one commission thread, which prevents conflicting reports.
+    """
+    validation.check_fields(dict(body), _COMMISSION_FIELDS, {"on_bill": validation.boolean}, allow_extra=True)
+    if thread_id != derive_commission_thread_id(body["order"]):
+        raise ProtocolError(
+            RejectionReason.OUT_OF_RANGE, "what a storefront gets of an order is said in that order's own thread"
+        )
+
+
+_COMMISSION_FIELDS: dict[str, validation.FieldValidator] = {
+    "amount_minor": validation.integer(0, MAX_PRICE_MINOR),
+    "currency": records.validate_currency,
+    # Whether the goods were delivered. The amount can change before that, and afterwards on a return.
+    "due": validation.boolean,
+    "number": validation.text(1, 100),
+    "order": validation.binary(THREAD_ID_BYTES),
+    "storefront": _KEY,
+}

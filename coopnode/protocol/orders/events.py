@@ -1,0 +1,294 @@
+"""Order event kinds and their schemas.
+
+An event is the body of a direct message of kind `order`. This module checks only its shape; the transition table and
+the reducer check the rest. Unknown fields are allowed for forward compatibility. See protocol/spec/orders.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import Any
+
+from coopnode.protocol import validation
+from coopnode.protocol.allocation import MAX_SHAPLEY_PARTIES
+from coopnode.protocol.catalog import records
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    MAX_KEY_BYTES,
+    MAX_NAME_BYTES,
+    MAX_ORDER_LINES,
+    MAX_PRICE_MINOR,
+    MAX_QUANTITY_MILLI,
+    MAX_SHIPMENTS,
+    MAX_SHIPPING_METHODS,
+    MAX_SKU_BYTES,
+    MAX_TEXT_BYTES,
+    MAX_TITLE_BYTES,
+)
+
+ORDER_MESSAGE_KIND = "order"
+"""The kind of direct message that carries order events."""
+
+
+class OrderEventKind(StrEnum):
+    """Order events. The first seven are the buyer's, the next ten the seller's, the last two either's."""
+
+    REQUEST_QUOTE = "ask"
+    PLACE_ORDER = "order"
+    RECEIVE = "receive"
+    REQUEST_RETURN = "return"
+    DISPUTE = "dispute"
+    CLOSE_DISPUTE = "settle"
+    """Also withdraws any open return requests."""
+    REPORT_PAYMENT = "pay"
+    """The buyer's claim, which the seller confirms with CONFIRM_PAYMENT."""
+
+    QUOTE = "quote"
+    ACCEPT = "accept"
+    REJECT = "refuse"
+    SHIPMENT = "parcel"
+    RECEIVE_RETURN = "take_back"
+    INVOICE = "bill"
+    CREDIT_NOTE = "credit"
+    REFUND = "refund"
+    CONFIRM_PAYMENT = "paid"
+    COMPLETE = "complete"
+
+    CANCEL = "cancel"
+    COMMENT = "say"
+
+
+class ShippingKind(StrEnum):
+    """How goods reach the buyer."""
+
+    SHIP = "send"
+    PICKUP = "fetch"
+    HUB = "hub"
+    """Another member collects goods from several sellers and delivers them together."""
+
+
+class ShipmentStatus(StrEnum):
+    """The status of a shipment."""
+
+    READY = "ready"
+    """Ready for pickup by the buyer or a hub."""
+    SHIPPED = "sent"
+    DELIVERED = "delivered"
+    """As reported by the carrier. The buyer confirms with a RECEIVE event."""
+
+
+_MS = validation.integer(0, 2**53)
+_MINOR = validation.integer(0, MAX_PRICE_MINOR)
+_AMOUNT_DELTA = validation.integer(-MAX_PRICE_MINOR, MAX_PRICE_MINOR)
+"""A change to a running total. A negative value corrects an earlier mistake."""
+_QUANTITY = validation.integer(1, 10**9)
+_LINE = validation.integer(0, MAX_ORDER_LINES - 1)
+_SHORT_TEXT = validation.text(1, 100)
+_TEXT = validation.text(1, MAX_TEXT_BYTES, multiline=True)
+_SKU = validation.text(1, MAX_SKU_BYTES)
+_BP = validation.integer(0, 10_000)
+_COUNTRY = validation.text(2, 2)
+_VAT_ID = validation.text(4, 20)
+_MEMBER = validation.binary(MEMBER_ID_BYTES)
+_GRAMS = validation.integer(0, 10**9)
+_SHIPMENT_NUMBER = validation.integer(1, MAX_SHIPMENTS)
+_LINES = validation.array(validation.tuple_of(("line", _LINE), ("packs", _QUANTITY)), 1, MAX_ORDER_LINES)
+"""Rows of (quote line number, quantity)."""
+_PEPPOL = validation.text(6, 60)
+"""A Peppol ID: scheme (EAS), ":", identifier."""
+_DAYS = validation.tuple_of(("least", validation.integer(0, 365)), ("most", validation.integer(0, 365)))
+
+
+def _map_schema(
+    required: dict[str, validation.FieldValidator], optional: dict[str, validation.FieldValidator]
+) -> validation.FieldValidator:
+    def check(value: Any, name: str) -> None:
+        try:
+            validation.check_fields(value, required, optional, allow_extra=True)
+        except ProtocolError as error:
+            raise ProtocolError(error.reason, f"'{name}': {error.detail}") from error
+
+    return check
+
+
+STOREFRONT_REF = _map_schema({"member": _MEMBER, "storefront": validation.text(1, MAX_KEY_BYTES)}, {})
+"""A storefront's member and record key."""
+_COMMISSION = _map_schema(
+    {"member": _MEMBER, "storefront": validation.text(1, MAX_KEY_BYTES)},
+    {"on_bill": validation.boolean},  # settled through the monthly statement
+)
+QUOTED_LINE = _map_schema(
+    {"sku": _SKU, "title": validation.text(1, MAX_TITLE_BYTES), "packs": _QUANTITY, "each_minor": _MINOR},
+    {
+        "commission_bp": _BP,  # paid by the seller to the storefront in `commission`
+        "gtin": validation.text(8, 14),
+        "list_minor": _MINOR,  # unit price before discounts
+        "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
+        "tax_bp": _BP,
+        "tax_included": validation.boolean,
+        "unit": validation.text(2, 3),
+        "weight_g": _GRAMS,
+        "why": validation.array(validation.text(1, 200), 1, 8),  # discount reasons
+    },
+)
+SHIPPING_METHOD = _map_schema(
+    {"name": validation.text(1, MAX_NAME_BYTES), "way": validation.one_of(*ShippingKind), "fee_minor": _MINOR},
+    {"days": _DAYS, "tax_bp": _BP, "text": _TEXT, "where": validation.text(1, 500, multiline=True)},
+)
+_ACCOUNT = _map_schema(
+    {"name": validation.text(1, 70), "iban": validation.text(15, 34)},
+    {"bic": validation.text(8, 11), "reference": validation.text(1, 140)},
+)
+INVOICE_ISSUER = _map_schema(
+    {"name": validation.text(1, MAX_NAME_BYTES)},
+    {
+        "address": validation.text(1, 500, multiline=True),
+        "city": validation.text(1, 100),
+        "country": _COUNTRY,
+        "email": validation.text(3, 254),
+        "exempt": validation.text(1, 500),  # tax exemption reason
+        "exempt_code": validation.text(1, 40),  # VATEX code
+        "peppol": _PEPPOL,
+        "phone": validation.text(1, 40),
+        "postcode": validation.text(1, 16),
+        "registration": _SHORT_TEXT,
+        "tax_number": _SHORT_TEXT,
+        "vat_id": _VAT_ID,
+    },
+)
+"""The seller's details, embedded so that an invoice does not change when they do."""
+
+EVENT_SCHEMAS: dict[
+    OrderEventKind, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]
+] = {
+    OrderEventKind.REQUEST_QUOTE: (
+        {"items": validation.array(validation.tuple_of(("sku", _SKU), ("packs", _QUANTITY)), 1, MAX_ORDER_LINES)},
+        {
+            "brought": validation.boolean,  # no pickup, so an export may be tax-free
+            "country": _COUNTRY,
+            "for_pool": _SKU,  # the organizer is buying for this group buy
+            "guest": validation.boolean,  # requested on behalf of a non-member
+            "language": validation.text(2, 35),
+            "place": records.validate_coordinates,  # approximate destination, for shipping rates
+            "pool": _SKU,  # a share of this group buy, quoted after the organizer has bought
+            "postcode": validation.text(1, 16),
+            # For a consolidated delivery: the sellers to collect from and the approximate weights.
+            "stops": validation.array(
+                validation.tuple_of(("member", _MEMBER), ("grams", _GRAMS)), 1, MAX_SHAPLEY_PARTIES
+            ),
+            "text": _TEXT,
+            "vat_id": _VAT_ID,  # legacy; now sent in the erasable private part
+            "via": STOREFRONT_REF,  # the referring storefront
+        },
+    ),
+    OrderEventKind.QUOTE: (
+        {
+            "currency": records.validate_currency,
+            "lines": validation.array(QUOTED_LINE, 1, MAX_ORDER_LINES),
+            "delivery": validation.array(SHIPPING_METHOD, 1, MAX_SHIPPING_METHODS),
+            "until_ms": _MS,
+        },
+        {
+            "commission": _COMMISSION,
+            "export": validation.boolean,  # tax-free because the goods leave the EU
+            "fee_bp": _BP,  # the co-op's fee as voted at block `page`, paid by the seller
+            "fee_by": _MEMBER,  # who owes the fee instead: the supplier, for a group buy share
+            "held_ms": _MS,  # when the stock reservation expires
+            "lacks": validation.array(validation.tuple_of(("sku", _SKU), ("why", _SHORT_TEXT)), 1, MAX_ORDER_LINES),
+            "on_bill": validation.boolean,  # members settle through the monthly statement
+            "page": validation.integer(0, 2**48),
+            "text": _TEXT,
+            "untaxed": validation.one_of("AE", "K"),  # UNCL 5305 exemption category for a business buyer
+        },
+    ),
+    OrderEventKind.PLACE_ORDER: (
+        {
+            "quote": validation.binary(32),
+            "delivery": validation.integer(0, MAX_SHIPPING_METHODS - 1),
+            "total_minor": _MINOR,
+        },
+        {
+            "fetched_by": _MEMBER,  # the member that collects the goods for the buyer
+            "pickups": validation.array(
+                validation.tuple_of(("member", _MEMBER), ("number", _SHORT_TEXT)), 1, MAX_SHAPLEY_PARTIES
+            ),
+            "reference": _SHORT_TEXT,
+            "text": _TEXT,
+        },
+    ),
+    OrderEventKind.ACCEPT: ({"number": _SHORT_TEXT}, {"lines": _LINES, "text": _TEXT}),
+    OrderEventKind.REJECT: ({"why": validation.text(1, 500)}, {}),
+    OrderEventKind.CANCEL: ({}, {"lines": _LINES, "why": validation.text(1, 500)}),
+    OrderEventKind.SHIPMENT: (
+        {"parcel": _SHIPMENT_NUMBER, "state": validation.one_of(*ShipmentStatus)},
+        {
+            "by_ms": _MS,
+            "carrier": _SHORT_TEXT,
+            "lines": _LINES,
+            "text": _TEXT,
+            "track": validation.text(1, 500),
+            "where": validation.text(1, 500, multiline=True),
+        },
+    ),
+    OrderEventKind.RECEIVE: ({}, {"lines": _LINES, "parcel": _SHIPMENT_NUMBER, "text": _TEXT}),
+    OrderEventKind.REQUEST_RETURN: ({"lines": _LINES}, {"why": validation.text(1, 500)}),  # the reason is optional
+    OrderEventKind.RECEIVE_RETURN: ({"lines": _LINES}, {"text": _TEXT}),
+    OrderEventKind.INVOICE: (
+        {"number": _SHORT_TEXT, "issued_ms": _MS},
+        # With `lines` this is a partial invoice, which includes shipping only if `delivery` is set.
+        {
+            "account": _ACCOUNT,
+            "delivery": validation.boolean,
+            "due_ms": _MS,
+            "lines": _LINES,
+            "seller": INVOICE_ISSUER,
+            "text": _TEXT,
+        },
+    ),
+    OrderEventKind.CREDIT_NOTE: (
+        {"bill": _SHORT_TEXT, "number": _SHORT_TEXT, "issued_ms": _MS},
+        {"delivery": validation.boolean, "lines": _LINES, "seller": INVOICE_ISSUER, "text": _TEXT},
+    ),
+    OrderEventKind.REPORT_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"how": _SHORT_TEXT}),
+    OrderEventKind.CONFIRM_PAYMENT: ({"amount_minor": _AMOUNT_DELTA}, {"how": _SHORT_TEXT}),
+    OrderEventKind.REFUND: ({"amount_minor": _AMOUNT_DELTA}, {"how": _SHORT_TEXT}),
+    OrderEventKind.DISPUTE: ({"text": _TEXT}, {}),
+    OrderEventKind.CLOSE_DISPUTE: ({}, {"text": _TEXT}),
+    OrderEventKind.COMPLETE: ({}, {}),
+    OrderEventKind.COMMENT: ({"text": _TEXT}, {}),
+}
+
+PRIVATE_FIELDS: dict[str, validation.FieldValidator] = {
+    "address": validation.text(1, 500, multiline=True),
+    "city": validation.text(1, 100),
+    "country": _COUNTRY,
+    "email": validation.text(3, 254),
+    "name": validation.text(1, MAX_NAME_BYTES),
+    "peppol": _PEPPOL,
+    "phone": validation.text(1, 40),
+    "place": records.validate_coordinates,
+    "postcode": validation.text(1, 16),
+    "vat_id": _VAT_ID,
+}
+"""Customer data in the erasable private part of a message. All fields are optional."""
+
+
+def parse_event_kind(body: Mapping[str, Any]) -> OrderEventKind:
+    """Validate an event body and return its kind.
+
+    Raises ProtocolError (unknown_step, wrong_shape, out_of_range).
+    """
+    name = body.get("step")
+    if not isinstance(name, str) or name not in set(OrderEventKind):  # a list would be unhashable
+        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "this is no step of an order that is known here")
+    kind = OrderEventKind(name)
+    required, optional = EVENT_SCHEMAS[kind]
+    validation.check_fields(dict(body), required, optional, allow_extra=True)
+    return kind
+
+
+def validate_private_fields(private: Mapping[str, Any]) -> None:
+    """Validate customer data. Raises ProtocolError (wrong_shape, out_of_range)."""
+    validation.check_fields(dict(private), {}, PRIVATE_FIELDS, allow_extra=True)

@@ -1,0 +1,145 @@
+"""Group buys: order quantities and the allocation of goods and costs to participants.
+
+Participants need not trust the organizer on price. Each share is a regular order, which the buyer's node confirms
+automatically only if the price per piece is within the limit stated on joining. See protocol/spec/orders.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import MISSING, dataclass, fields
+from enum import StrEnum
+from typing import Any
+
+from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.orders.models import OrderState, compute_quote_total
+
+GROUP_BUY = "pool"
+"""Members-only collection of group buys, and the `ask` field that marks an order as a share of one."""
+FOR_GROUP_BUY = "for_pool"
+"""The `ask` field that marks the organizer's order with the seller."""
+ROUNDING_MINOR = 1
+"""Maximum excess of a share over its exact cost, because goods and shipping are rounded separately."""
+
+
+class GroupBuyStatus(StrEnum):
+    """Status of a group buy."""
+
+    OPEN = "open"
+    BUYING = "buying"
+    """Closed; a quote has been requested from the seller."""
+    BOUGHT = "bought"
+    """Purchased; every share has its price."""
+    CANCELLED = "off"
+    """Nothing was bought and nothing is owed."""
+
+
+@dataclass(frozen=True, slots=True)
+class GroupBuy:
+    """A group buy record as published by its organizer. Field names are the record's keys."""
+
+    title: str
+    owner: bytes
+    """Member ID of the seller."""
+    sku: str
+    currency: str
+    most_minor: int
+    """Maximum price per piece, including shipping to the organizer."""
+    least_packs: int
+    """Minimum quantity to order from the seller."""
+    closes_ms: int
+    """Closing time."""
+    state: GroupBuyStatus
+    taken: int
+    """Pieces requested so far, including the organizer's."""
+    pieces: int = 1
+    """Pieces per unit of sale, such as bottles per case."""
+    most: int = 0
+    """Close early once this many pieces are requested; 0 for no limit."""
+    own: int = 0
+    """Pieces that the organizer takes."""
+    spare: int = 0
+    """Extra pieces that the organizer will take to fill the last unit or reach the minimum."""
+    may_leave: bool = False
+    """Whether participants can withdraw before closing."""
+    where: str = ""
+    """Pickup location."""
+    text: str = ""
+    why: str = ""
+    """Cancellation reason code."""
+    shares: tuple[bytes, ...] = ()
+    """Identifiers of the included shares."""
+
+    def to_record(self) -> dict[str, Any]:
+        """Return the record value, omitting optional fields that are empty."""
+        values = {field.name: getattr(self, field.name) for field in fields(self)}
+        values |= {"state": self.state.value, "shares": list(self.shares)}
+        optional = {field.name for field in fields(self) if field.default is not MISSING}
+        return {name: value for name, value in values.items() if value or name not in optional}
+
+    def calculate_order_quantity(self, requested_pieces: int) -> int:
+        """Return the quantity to order for the requested pieces, or 0 if the minimum is not reached.
+
+        A partly filled last unit is ordered only if the organizer takes the remainder.
+        """
+        needed = max(-(-requested_pieces // self.pieces), self.least_packs)
+        if requested_pieces and needed * self.pieces - requested_pieces <= self.spare:
+            return needed
+        full_units = requested_pieces // self.pieces
+        return full_units if full_units >= self.least_packs else 0
+
+    @property
+    def missing_pieces(self) -> int:
+        """Number of additional pieces needed before anything is ordered."""
+        if self.calculate_order_quantity(self.taken):
+            return 0
+        return max(1, self.least_packs * self.pieces - self.spare - self.taken)
+
+
+def parse_group_buy(value: Mapping[str, Any]) -> GroupBuy:
+    """Convert a decoded record to a group buy."""
+    values = {field.name: value[field.name] for field in fields(GroupBuy) if field.name in value}
+    return GroupBuy(**values | {"state": GroupBuyStatus(value["state"]), "shares": tuple(value.get("shares", ()))})
+
+
+def is_group_buy_share(order: OrderState) -> bool:
+    """Return whether the order started as a share of a group buy. Later requests do not change this."""
+    first = order.history[0]
+    return first.reason is None and GROUP_BUY in first.message.body
+
+
+def is_group_buy_purchase(order: OrderState) -> bool:
+    """Return whether this is an organizer's order with the seller for a group buy."""
+    first = order.history[0]
+    return first.reason is None and FOR_GROUP_BUY in first.message.body
+
+
+def allocate_pieces(available: int, requested: Sequence[int]) -> list[int]:
+    """Allocate the available pieces. The first entry is the organizer, who takes any surplus.
+
+    A shortage is shared proportionally.
+    """
+    if sum(requested) > available:
+        return allocate_by_weight(available, requested)
+    return [available - sum(requested[1:]), *requested[1:]]
+
+
+def split_amount(pieces: int, amount_minor: int) -> list[tuple[int, int]]:
+    """Return (pieces, unit price) rows that total exactly `amount_minor`; prices differ by at most 1."""
+    unit_price_minor, remainder = divmod(amount_minor, pieces)
+    rows = [(pieces - remainder, unit_price_minor), (remainder, unit_price_minor + 1)]
+    return [row for row in rows if row[0]]
+
+
+def is_quote_within_limit(request: Mapping[str, Any], quote: Mapping[str, Any], max_total_minor: int) -> bool:
+    """Return whether a quote for a share is within what the buyer agreed to.
+
+    `max_total_minor` covers the full requested quantity. The quote may offer fewer pieces, but not other SKUs or a
+    higher price per piece.
+    """
+    requested: int = sum(quantity for _, quantity in request["items"])
+    quoted: int = sum(line["packs"] for line in quote["lines"])
+    if {line["sku"] for line in quote["lines"]} != {sku for sku, _ in request["items"]} or quoted > requested:
+        return False
+    total_minor = compute_quote_total(quote, 0).total_minor
+    return (total_minor - ROUNDING_MINOR) * requested <= max_total_minor * quoted

@@ -1,0 +1,195 @@
+"""Order state: lines, shipments, invoices and the balance due.
+
+Only the reducer produces new states. Each line tracks quantities from ordered to returned, and everything else is
+derived from them. See protocol/spec/orders.md.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.protocol.errors import RejectionReason
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
+from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+
+EventBody = Mapping[str, Any]
+EXPORT = "G"
+"""UNCL 5305 tax category for goods that leave the EU."""
+
+
+@dataclass(frozen=True, slots=True)
+class OrderLine:
+    """A line of the current quote with its fulfillment quantities."""
+
+    quoted: EventBody
+    ordered: int = 0
+    accepted: int = 0
+    called_off: int = 0
+    packed: int = 0
+    """Shipped or ready for pickup."""
+    received: int = 0
+    returning: int = 0
+    """Requested for return by the buyer."""
+    taken_back: int = 0
+    billed: int = 0
+    """Invoiced, net of credit notes."""
+
+    @property
+    def unfulfilled(self) -> int:
+        """The quantity still to be shipped."""
+        return self.accepted - self.called_off - self.packed
+
+    @property
+    def in_transit(self) -> int:
+        """The quantity that the buyer may still receive. Returned goods are no longer in transit."""
+        return self.packed - max(self.received, self.taken_back)
+
+    @property
+    def unbilled(self) -> int:
+        """The quantity not yet invoiced; negative if invoiced goods were cancelled or returned."""
+        return self.accepted - self.called_off - self.taken_back - self.billed
+
+
+@dataclass(frozen=True, slots=True)
+class OrderShipment:
+    """Goods shipped together."""
+
+    number: int
+    state: ShipmentStatus
+    lines: tuple[tuple[int, int], ...]
+    """(line number, quantity)"""
+    details: EventBody
+    """The latest carrier, tracking and pickup details."""
+    received: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class OrderInvoice:
+    """An invoice or a credit note."""
+
+    message_id: bytes
+    number: str
+    issued_ms: int
+    lines: tuple[tuple[int, int], ...]
+    includes_shipping: bool
+    total: OrderTotal
+    body: EventBody
+    prepaid_minor: int = 0
+    """The amount already paid when it was issued."""
+    credited_invoice: str = ""
+    """For a credit note, the number of the invoice that it corrects; otherwise ""."""
+
+
+@dataclass(frozen=True, slots=True)
+class OrderEvent:
+    """One message in an order's history."""
+
+    message: DirectMessage
+    side: OrderSide
+    kind: OrderEventKind | None
+    reason: RejectionReason | None = None
+    """Why the event was rejected; None if it was applied."""
+    detail: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class OrderState:
+    """The current state of an order."""
+
+    buyer: bytes
+    """Party ID (member and seat), as for `seller`."""
+    seller: bytes
+    status: OrderStatus = OrderStatus.NEW
+    request: EventBody | None = None
+    quote: EventBody | None = None
+    quote_id: bytes | None = None
+    lines: tuple[OrderLine, ...] = ()
+    shipping_method: EventBody | None = None
+    """The shipping method chosen by the buyer."""
+    placement: EventBody | None = None
+    """Body of the PLACE_ORDER event, including any pickup details."""
+    number: str = ""
+    """The seller's order number."""
+    reference: str = ""
+    """The buyer's reference."""
+    shipments: tuple[OrderShipment, ...] = ()
+    invoices: tuple[OrderInvoice, ...] = ()
+    credit_notes: tuple[OrderInvoice, ...] = ()
+    reported_paid_minor: int = 0
+    """Payments reported by the buyer."""
+    paid_minor: int = 0
+    """Payments confirmed by the seller."""
+    refunded_minor: int = 0
+    dispute: str = ""
+    """The buyer's open complaint."""
+    history: tuple[OrderEvent, ...] = ()
+
+    @property
+    def currency(self) -> str:
+        """The currency of all amounts; "" until there is a quote."""
+        return "" if self.quote is None else str(self.quote["currency"])
+
+    def get_billable_quantity(self, line: OrderLine) -> int:
+        """Return the quantity to be paid for. Before acceptance, this is the quoted quantity."""
+        if self.number:  # accepted, so the rest of the quote no longer matters
+            return line.accepted - line.called_off - line.taken_back
+        return int(line.quoted["packs"])
+
+    @property
+    def has_shipping_fee(self) -> bool:
+        """Whether shipping is charged, which requires at least one billable item."""
+        return self.shipping_method is not None and any(map(self.get_billable_quantity, self.lines))
+
+    @property
+    def total(self) -> OrderTotal:
+        """The current total of goods and shipping."""
+        return compute_total(
+            ((line.quoted, self.get_billable_quantity(line)) for line in self.lines),
+            self.shipping_method if self.has_shipping_fee else None,
+        )
+
+    @property
+    def balance_due_minor(self) -> int:
+        """The amount still owed to the seller; negative if a refund is due."""
+        is_binding = self.number or self.status is OrderStatus.ORDERED
+        paid_minor = max(self.paid_minor, self.refunded_minor)  # a refund implies a payment, even an unconfirmed one
+        return (self.total.total_minor if is_binding else 0) - paid_minor + self.refunded_minor
+
+    @property
+    def is_centrally_billed(self) -> bool:
+        """Whether the order is between two members and settled through the monthly statement."""
+        is_between_members = not self.buyer[-1] and get_party_member_id(self.buyer) != get_party_member_id(self.seller)
+        return is_between_members and self.quote is not None and bool(self.quote.get("on_bill"))
+
+    @property
+    def exemption_category(self) -> str:
+        """The UNCL 5305 category if the order is wholly or partly tax-free; otherwise ""."""
+        quote = self.quote or {}
+        return EXPORT if quote.get("export") else str(quote.get("untaxed", ""))
+
+    def get_side(self, author: bytes) -> OrderSide:
+        """Return which side a party is on."""
+        return OrderSide.BUYER if author == self.buyer else OrderSide.SELLER
+
+
+def compute_quote_total(quote: EventBody, method_index: int) -> OrderTotal:
+    """Return a quote's total with one of its shipping methods. An order must state this total."""
+    return compute_total(((line, line["packs"]) for line in quote["lines"]), quote["delivery"][method_index])
+
+
+def quote_matches_request(quote: EventBody, request: EventBody) -> bool:
+    """Return whether a quote contains exactly the requested items.
+
+    Automatic ordering checks this because a price limit alone would let the seller substitute other goods.
+    """
+    quoted, requested = Counter[str](), Counter[str]()
+    for line in quote["lines"]:
+        quoted[line["sku"]] += line["packs"]
+    for sku, quantity in request["items"]:
+        requested[sku] += quantity
+    return quoted == requested

@@ -1,0 +1,341 @@
+"""Reduce an order's messages to its state.
+
+The reducer is pure and has no clock, so both parties get the same result; the seller signals quote expiry by sending a
+new quote. An invalid event raises no error: it stays in the history with its rejection reason and has no effect. See
+protocol/spec/orders.md.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_PRICE_MINOR
+from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.orders import events, transitions
+from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
+from coopnode.protocol.orders.models import (
+    EventBody,
+    OrderEvent,
+    OrderInvoice,
+    OrderLine,
+    OrderShipment,
+    OrderState,
+    compute_quote_total,
+)
+from coopnode.protocol.orders.totals import compute_total
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus, StatusRule
+
+
+def reduce_order(messages: Sequence[DirectMessage]) -> OrderState:
+    """Reduce messages, given in canonical thread order, to an order. The first must be the buyer's.
+
+    Raises ProtocolError (not_a_party) if the first message has more than one recipient.
+    """
+    first = messages[0]
+    if len(first.recipients) != 1:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order is between a buyer and one owner of goods")
+    order = OrderState(first.author, first.recipients[0])
+    for message in messages:
+        order = apply_message(order, message)
+    return order
+
+
+def apply_message(order: OrderState, message: DirectMessage) -> OrderState:
+    """Return the order after one more message. An invalid one is recorded with its rejection reason."""
+    side, kind = order.get_side(message.author), None
+    try:
+        if message.parties != {order.buyer, order.seller}:
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "the letter is not between the two of this order")
+        kind = events.parse_event_kind(message.body)
+        updated = _apply_event(order, side, kind, message.body, message.message_id)
+    except ProtocolError as error:
+        return replace(order, history=(*order.history, OrderEvent(message, side, kind, error.reason, error.detail)))
+    return replace(updated, history=(*order.history, OrderEvent(message, side, kind)))
+
+
+def validate_event(order: OrderState, side: OrderSide, body: EventBody) -> None:
+    """Raise ProtocolError if the event would be rejected were *side* to send it now."""
+    _apply_event(order, side, events.parse_event_kind(body), body, bytes(32))
+
+
+def _apply_event(
+    order: OrderState, side: OrderSide, kind: OrderEventKind, body: EventBody, message_id: bytes
+) -> OrderState:
+    next_status = transitions.get_next_status(side, kind, order.status)
+    updated = _HANDLERS[kind](order, body, message_id)
+    if next_status is StatusRule.UNCHANGED:
+        return updated
+    return replace(
+        updated, status=_derive_status(updated) if next_status is StatusRule.FROM_QUANTITIES else next_status
+    )
+
+
+# Event handlers
+
+
+def _on_request_quote(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    return replace(order, request=body)
+
+
+def _on_quote(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
+    if any(compute_quote_total(body, number).total_minor > MAX_PRICE_MINOR for number in range(len(body["delivery"]))):
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"an order comes to {MAX_PRICE_MINOR} at most")
+    if order.currency not in ("", body["currency"]) and (order.reported_paid_minor or order.paid_minor):
+        raise ProtocolError(
+            RejectionReason.WRONG_QUOTE, f"money was paid in {order.currency}, so the order stays in it"
+        )
+    lines = tuple(map(OrderLine, body["lines"]))
+    return replace(
+        order, quote=body, quote_id=message_id, lines=lines, shipping_method=None, placement=None, reference=""
+    )
+
+
+def _on_place_order(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    assert order.quote is not None, "only what was quoted can be ordered"
+    if body["quote"] != order.quote_id:
+        raise ProtocolError(RejectionReason.WRONG_QUOTE, "the order is not on the latest quote")
+    if body["delivery"] >= len(order.quote["delivery"]):
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the quote has no such way of delivery")
+    total_minor = compute_quote_total(order.quote, body["delivery"]).total_minor
+    if body["total_minor"] != total_minor:
+        raise ProtocolError(RejectionReason.WRONG_SUM, f"the quote comes to {total_minor}, not {body['total_minor']}")
+    return replace(
+        order,
+        lines=tuple(replace(line, ordered=line.quoted["packs"]) for line in order.lines),
+        shipping_method=order.quote["delivery"][body["delivery"]],
+        reference=body.get("reference", ""),
+        placement=body,
+    )
+
+
+def _on_accept(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    quantities = _select_quantities(body, [line.ordered for line in order.lines])
+    return replace(_add_quantities(order, "accepted", quantities), number=body["number"])
+
+
+def _on_cancel(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    return _add_quantities(order, "called_off", _select_quantities(body, [line.unfulfilled for line in order.lines]))
+
+
+def _on_shipment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    number, state = body["parcel"], ShipmentStatus(body["state"])
+    if number <= len(order.shipments):
+        if "lines" in body:
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"what is in parcel {number} has been said")
+        previous = order.shipments[number - 1]
+        return _replace_shipment(order, replace(previous, state=state, details={**previous.details, **body}))
+    if number != len(order.shipments) + 1:
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the next parcel has the number {len(order.shipments) + 1}")
+    quantities = _select_quantities(body, [line.unfulfilled for line in order.lines])
+    if not quantities:
+        raise ProtocolError(RejectionReason.TOO_MUCH, "nothing is left to be sent")
+    shipment = OrderShipment(number, state, tuple(quantities.items()), body)
+    return replace(_add_quantities(order, "packed", quantities), shipments=(*order.shipments, shipment))
+
+
+def _on_receive(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    available = [order_line.in_transit for order_line in order.lines]
+    shipment = None
+    if "parcel" in body:
+        number = body["parcel"]
+        if number > len(order.shipments) or order.shipments[number - 1].received:
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"parcel {number} is not on its way")
+        shipment = order.shipments[number - 1]
+        contents = dict(shipment.lines)
+        available = [min(quantity, contents.get(line, 0)) for line, quantity in enumerate(available)]
+    quantities = _select_quantities(body, available)
+    if not quantities:
+        raise ProtocolError(RejectionReason.TOO_MUCH, "nothing is on its way")
+    updated = _add_quantities(order, "received", quantities)
+    if shipment is not None:
+        return _replace_shipment(updated, replace(shipment, received=True))
+    return (
+        updated
+        if "lines" in body
+        else replace(updated, shipments=tuple(replace(pending, received=True) for pending in updated.shipments))
+    )
+
+
+def _on_request_return(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    available = [line.packed - line.taken_back - line.returning for line in order.lines]
+    return _add_quantities(order, "returning", _select_quantities(body, available))
+
+
+def _on_receive_return(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    quantities = _select_quantities(body, [line.packed - line.taken_back for line in order.lines])
+    updated = _add_quantities(order, "taken_back", quantities)
+    request_deltas = {line: -min(quantity, order.lines[line].returning) for line, quantity in quantities.items()}
+    return _add_quantities(updated, "returning", request_deltas)
+
+
+def _on_invoice(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
+    quantities = _select_quantities(body, [line.unbilled for line in order.lines])
+    is_shipping_invoiced = sum(issued.includes_shipping for issued in order.invoices) > sum(
+        note.includes_shipping for note in order.credit_notes
+    )
+    can_invoice_shipping = order.has_shipping_fee and not is_shipping_invoiced
+    if body.get("delivery") and not can_invoice_shipping:
+        raise ProtocolError(
+            RejectionReason.TOO_MUCH, "the delivery is on an invoice already, or nothing is kept of the goods"
+        )
+    invoice = _build_invoice(
+        order, body, message_id, quantities, body.get("delivery", "lines" not in body and can_invoice_shipping)
+    )
+    invoiced_minor = sum(issued.total.total_minor for issued in order.invoices) - sum(
+        note.total.total_minor for note in order.credit_notes
+    )
+    unallocated_minor = order.paid_minor - order.refunded_minor - invoiced_minor
+    invoice = replace(invoice, prepaid_minor=min(max(unallocated_minor, 0), invoice.total.total_minor))
+    return replace(_add_quantities(order, "billed", quantities), invoices=(*order.invoices, invoice))
+
+
+def _on_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
+    invoice = next((issued for issued in order.invoices if issued.number == body["bill"]), None)
+    if invoice is None:
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"there is no invoice {body['bill']}")
+    earlier_notes = [note for note in order.credit_notes if note.credited_invoice == invoice.number]
+    uncredited = Counter[int](dict(invoice.lines))
+    for note in earlier_notes:
+        uncredited.subtract(dict(note.lines))
+    available = [uncredited[number] for number in range(len(order.lines))]
+    if "lines" not in body:  # default to everything on the invoice that was since cancelled or returned
+        available = [min(quantity, -line.unbilled) for quantity, line in zip(available, order.lines, strict=True)]
+    quantities = _select_quantities(body, available)
+    can_credit_shipping = invoice.includes_shipping and not any(note.includes_shipping for note in earlier_notes)
+    if body.get("delivery") and not can_credit_shipping:
+        raise ProtocolError(RejectionReason.TOO_MUCH, f"no delivery is on invoice {invoice.number}")
+    includes_shipping = can_credit_shipping and body.get("delivery", not order.has_shipping_fee)
+    credit_note = replace(
+        _build_invoice(order, body, message_id, quantities, includes_shipping), credited_invoice=invoice.number
+    )
+    deltas = {line: -quantity for line, quantity in quantities.items()}
+    return replace(_add_quantities(order, "billed", deltas), credit_notes=(*order.credit_notes, credit_note))
+
+
+def _build_invoice(
+    order: OrderState, body: EventBody, message_id: bytes, quantities: Mapping[int, int], includes_shipping: bool
+) -> OrderInvoice:
+    if any(issued.number == body["number"] for issued in (*order.invoices, *order.credit_notes)):
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"number {body['number']} has been used")
+    if not quantities and not includes_shipping:
+        raise ProtocolError(RejectionReason.TOO_MUCH, "there is nothing to put on it")
+    lines = tuple(quantities.items())
+    total = compute_total(
+        ((order.lines[line].quoted, quantity) for line, quantity in lines),
+        order.shipping_method if includes_shipping else None,
+    )
+    return OrderInvoice(message_id, body["number"], body["issued_ms"], lines, includes_shipping, total, body)
+
+
+def _on_dispute(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    return replace(order, dispute=body["text"])
+
+
+def _on_close_dispute(order: OrderState, _body: EventBody, _: bytes) -> OrderState:
+    return replace(order, dispute="", lines=tuple(replace(line, returning=0) for line in order.lines))
+
+
+def _on_report_payment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    return _check_refund_limit(replace(order, reported_paid_minor=_add_amount(order.reported_paid_minor, body)))
+
+
+def _on_confirm_payment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    return _check_refund_limit(replace(order, paid_minor=_add_amount(order.paid_minor, body)))
+
+
+def _on_refund(order: OrderState, body: EventBody, _: bytes) -> OrderState:
+    return _check_refund_limit(replace(order, refunded_minor=_add_amount(order.refunded_minor, body)))
+
+
+def _add_amount(before_minor: int, body: EventBody) -> int:
+    """Add the event's amount to a running total, rejecting results that are out of range."""
+    after_minor = int(before_minor + body["amount_minor"])
+    if not 0 <= after_minor <= MAX_PRICE_MINOR:
+        raise ProtocolError(
+            RejectionReason.OUT_OF_RANGE, f"in all it comes to {after_minor}, which is not from 0 to {MAX_PRICE_MINOR}"
+        )
+    return after_minor
+
+
+def _check_refund_limit(order: OrderState) -> OrderState:
+    if order.refunded_minor > max(order.paid_minor, order.reported_paid_minor):
+        raise ProtocolError(RejectionReason.TOO_MUCH, "more than was paid cannot be given back")
+    return order
+
+
+def _leave_unchanged(order: OrderState, _body: EventBody, _: bytes) -> OrderState:
+    return order
+
+
+_HANDLERS: dict[OrderEventKind, Callable[[OrderState, EventBody, bytes], OrderState]] = {
+    OrderEventKind.REQUEST_QUOTE: _on_request_quote,
+    OrderEventKind.QUOTE: _on_quote,
+    OrderEventKind.PLACE_ORDER: _on_place_order,
+    OrderEventKind.ACCEPT: _on_accept,
+    OrderEventKind.REJECT: _leave_unchanged,
+    OrderEventKind.CANCEL: _on_cancel,
+    OrderEventKind.SHIPMENT: _on_shipment,
+    OrderEventKind.RECEIVE: _on_receive,
+    OrderEventKind.REQUEST_RETURN: _on_request_return,
+    OrderEventKind.RECEIVE_RETURN: _on_receive_return,
+    OrderEventKind.INVOICE: _on_invoice,
+    OrderEventKind.CREDIT_NOTE: _on_credit_note,
+    OrderEventKind.DISPUTE: _on_dispute,
+    OrderEventKind.CLOSE_DISPUTE: _on_close_dispute,
+    OrderEventKind.REPORT_PAYMENT: _on_report_payment,
+    OrderEventKind.CONFIRM_PAYMENT: _on_confirm_payment,
+    OrderEventKind.REFUND: _on_refund,
+    OrderEventKind.COMPLETE: _leave_unchanged,
+    OrderEventKind.COMMENT: _leave_unchanged,
+}
+
+
+# Quantities
+
+
+def _select_quantities(body: EventBody, available: Sequence[int]) -> dict[int, int]:
+    """Return quantities by line: those in the body, or all of *available*.
+
+    Raises ProtocolError (out_of_range, too_much).
+    """
+    if "lines" not in body:
+        return {line: quantity for line, quantity in enumerate(available) if quantity > 0}
+    quantities: dict[int, int] = {}
+    for line, quantity in body["lines"]:
+        if line >= len(available) or line in quantities:
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {line} stands twice, or there is none")
+        if quantity > available[line]:
+            raise ProtocolError(RejectionReason.TOO_MUCH, f"line {line} has no {quantity} packs left for this")
+        quantities[line] = quantity
+    return quantities
+
+
+def _add_quantities(order: OrderState, field_name: str, deltas: Mapping[int, int]) -> OrderState:
+    """Add *deltas* to the named quantity field of each line."""
+    lines = list(order.lines)
+    for number, delta in deltas.items():
+        lines[number] = replace(lines[number], **{field_name: getattr(lines[number], field_name) + delta})
+    return replace(order, lines=tuple(lines))
+
+
+def _replace_shipment(order: OrderState, shipment: OrderShipment) -> OrderState:
+    """Replace the shipment with the same number."""
+    return replace(
+        order, shipments=(*order.shipments[: shipment.number - 1], shipment, *order.shipments[shipment.number :])
+    )
+
+
+def _derive_status(order: OrderState) -> OrderStatus:
+    """Derive the order status from the line quantities."""
+    if order.status is OrderStatus.COMPLETED:  # later shipments and returns do not reopen a completed order
+        return OrderStatus.COMPLETED
+    if not any(line.accepted > line.called_off for line in order.lines):
+        return OrderStatus.CANCELLED
+    if any(line.unfulfilled for line in order.lines):
+        return OrderStatus.ACCEPTED
+    if any(line.in_transit for line in order.lines):
+        return OrderStatus.SHIPPED
+    return OrderStatus.RECEIVED

@@ -1,0 +1,113 @@
+"""The order state machine as a transition table.
+
+Each row lists the statuses in which one side may send an event, and the resulting status. An event that no row allows
+has no effect and stays in the history with its rejection reason. See protocol/spec/orders.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, StrEnum
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.orders.events import OrderEventKind
+
+
+class OrderSide(StrEnum):
+    """The buyer's or the seller's side of an order."""
+
+    BUYER = "buyer"
+    SELLER = "seller"
+
+
+class OrderStatus(StrEnum):
+    """The status of an order."""
+
+    NEW = "new"
+    """No event has been applied yet."""
+    REQUESTED = "asked"
+    QUOTED = "quoted"
+    ORDERED = "ordered"
+    ACCEPTED = "accepted"
+    """Some items are still to be shipped."""
+    SHIPPED = "sent"
+    """Nothing is left to ship; some items are in transit or ready for pickup."""
+    RECEIVED = "received"
+    """Nothing is in transit any more."""
+    COMPLETED = "completed"
+    REJECTED = "refused"
+    CANCELLED = "cancelled"
+
+
+class StatusRule(Enum):
+    """How to determine the next status when a transition does not name one."""
+
+    UNCHANGED = "same"
+    FROM_QUANTITIES = "by_goods"
+
+
+@dataclass(frozen=True, slots=True)
+class OrderTransition:
+    """One row of the transition table."""
+
+    allowed: frozenset[OrderStatus]
+    target: OrderStatus | StatusRule
+
+
+NEW, REQUESTED, QUOTED, ORDERED, ACCEPTED, SHIPPED, RECEIVED, COMPLETED, REJECTED, CANCELLED = OrderStatus
+BUYER, SELLER = OrderSide
+_CONFIRMED = (ACCEPTED, SHIPPED, RECEIVED, COMPLETED)
+_ABORTED = (REJECTED, CANCELLED)
+_STARTED = (REQUESTED, QUOTED, ORDERED, *_CONFIRMED, *_ABORTED)
+
+
+def _allow_from(*allowed: OrderStatus, target: OrderStatus | StatusRule = StatusRule.UNCHANGED) -> OrderTransition:
+    return OrderTransition(frozenset(allowed), target)
+
+
+TRANSITIONS: dict[tuple[OrderSide, OrderEventKind], OrderTransition] = {
+    (BUYER, OrderEventKind.REQUEST_QUOTE): _allow_from(NEW, REQUESTED, QUOTED, target=REQUESTED),
+    (SELLER, OrderEventKind.QUOTE): _allow_from(REQUESTED, QUOTED, ORDERED, target=QUOTED),
+    (SELLER, OrderEventKind.REJECT): _allow_from(REQUESTED, QUOTED, ORDERED, target=REJECTED),
+    (BUYER, OrderEventKind.PLACE_ORDER): _allow_from(QUOTED, target=ORDERED),
+    (SELLER, OrderEventKind.ACCEPT): _allow_from(ORDERED, target=ACCEPTED),
+    # The buyer can cancel until the goods ship; after that they request a return.
+    (BUYER, OrderEventKind.CANCEL): _allow_from(
+        REQUESTED, QUOTED, ORDERED, ACCEPTED, target=StatusRule.FROM_QUANTITIES
+    ),
+    (SELLER, OrderEventKind.CANCEL): _allow_from(ACCEPTED, target=StatusRule.FROM_QUANTITIES),
+    # Movements of goods are facts whatever the status, so the quantities decide whether these events apply.
+    (SELLER, OrderEventKind.SHIPMENT): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),
+    (BUYER, OrderEventKind.RECEIVE): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),
+    (BUYER, OrderEventKind.REQUEST_RETURN): _allow_from(*_CONFIRMED),
+    (SELLER, OrderEventKind.RECEIVE_RETURN): _allow_from(*_CONFIRMED, target=StatusRule.FROM_QUANTITIES),
+    # Few buyers confirm receipt, so the seller may complete a shipped order.
+    (SELLER, OrderEventKind.COMPLETE): _allow_from(SHIPPED, RECEIVED, target=COMPLETED),
+    (SELLER, OrderEventKind.INVOICE): _allow_from(*_CONFIRMED),
+    (SELLER, OrderEventKind.CREDIT_NOTE): _allow_from(*_CONFIRMED, CANCELLED),
+    # A payment may already have been under way when the order ended.
+    (BUYER, OrderEventKind.REPORT_PAYMENT): _allow_from(ORDERED, *_CONFIRMED, *_ABORTED),
+    (SELLER, OrderEventKind.CONFIRM_PAYMENT): _allow_from(ORDERED, *_CONFIRMED, *_ABORTED),
+    (SELLER, OrderEventKind.REFUND): _allow_from(ORDERED, *_CONFIRMED, *_ABORTED),
+    (BUYER, OrderEventKind.DISPUTE): _allow_from(*_CONFIRMED, *_ABORTED),
+    (BUYER, OrderEventKind.CLOSE_DISPUTE): _allow_from(*_CONFIRMED, *_ABORTED),
+    (BUYER, OrderEventKind.COMMENT): _allow_from(*_STARTED),
+    (SELLER, OrderEventKind.COMMENT): _allow_from(*_STARTED),
+}
+
+
+def get_next_status(side: OrderSide, kind: OrderEventKind, status: OrderStatus) -> OrderStatus | StatusRule:
+    """Return the result of *side* sending an event in *status*. Raises ProtocolError (wrong_turn)."""
+    transition = TRANSITIONS.get((side, kind))
+    if transition is None:
+        raise ProtocolError(RejectionReason.WRONG_TURN, f"'{kind}' is not for the {side} to say")
+    if status not in transition.allowed:
+        raise ProtocolError(RejectionReason.WRONG_TURN, f"'{kind}' cannot follow when the order is {status}")
+    return transition.target
+
+
+def get_allowed_events(side: OrderSide, status: OrderStatus) -> frozenset[OrderEventKind]:
+    """Return the events that *side* may send in *status*."""
+    return frozenset(
+        kind for (sender, kind), transition in TRANSITIONS.items() if sender is side and status in transition.allowed
+    )

@@ -1,0 +1,1 @@
+"""Wire messages, sessions, broadcast and set reconciliation. See protocol/spec/gossip.md."""

@@ -1,0 +1,141 @@
+"""Anti-entropy with one peer, by change cursor or by set reconciliation (sans-I/O).
+
+A cursor is only valid for one generation of the peer's database. The fallback is set reconciliation, whose cost depends
+on the difference between the sets rather than their size. The caller validates the received items. See
+protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_ITEMS, RECON_AFTER_ITEMS, RECON_MIN_ITEMS
+from coopnode.protocol.p2p.messages import (
+    ChangesRequest,
+    ChangesResponse,
+    ItemsRequest,
+    ItemsResponse,
+    PeerRequest,
+    PeerResponse,
+    ReconcileRequest,
+    ReconcileResponse,
+)
+from coopnode.protocol.p2p.reconciliation import SetReconciler
+
+SyncCheckpoint = tuple[bytes, int]
+"""(store nonce, cursor): the position up to which a peer's changes have been received."""
+
+
+class _Phase(Enum):
+    CURSOR = auto()
+    RECONCILE = auto()
+    FETCH = auto()
+    DONE = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class ReceivedItems:
+    """Unvalidated items from a response."""
+
+    identities: list[bytes] = field(default_factory=list)
+    statements: list[bytes] = field(default_factory=list)
+    heads: list[bytes] = field(default_factory=list)
+
+
+def should_reconcile(
+    checkpoint: SyncCheckpoint | None, peer_nonce: bytes | None, item_count: int, arrived_count: int
+) -> bool:
+    """Return whether to use set reconciliation: the checkpoint is invalid or old, and we hold many items.
+
+    `arrived_count` is the number of items received since the checkpoint was saved; the peer has probably received
+    mostly the same ones. It is low for a node that was offline, which therefore uses the cursor.
+    """
+    is_stale = checkpoint is None or checkpoint[0] != peer_nonce or arrived_count > RECON_AFTER_ITEMS
+    return is_stale and item_count > RECON_MIN_ITEMS
+
+
+class CatchUpExchange:
+    """One catch-up exchange. Send `next_requests` and pass each response to `receive` until `is_done`.
+
+    `frontier` is the hash of our item IDs. `ids` are all of those IDs if `should_reconcile`, else None. `salt` is 16
+    random bytes.
+    """
+
+    def __init__(
+        self, checkpoint: SyncCheckpoint | None, frontier: bytes, ids: Iterable[bytes] | None, salt: bytes
+    ) -> None:
+        self.checkpoint = checkpoint
+        """Current position. Persist it only after the items received before it."""
+        self.local_only_ids: list[bytes] = []
+        """IDs that the peer lacks. When done, send those that are still stored."""
+        self.rounds = 0
+        """Number of completed request rounds."""
+        self._frontier = frontier
+        self._phase = _Phase.CURSOR if ids is None else _Phase.RECONCILE
+        self._reconciler = SetReconciler(() if ids is None else ids, salt)
+        self._first_checkpoint: SyncCheckpoint | None = None
+        self._missing_ids: dict[bytes, None] = {}
+        self._in_flight = 0
+
+    @property
+    def is_done(self) -> bool:
+        """Whether the exchange is complete."""
+        return self._phase is _Phase.DONE
+
+    def next_requests(self) -> list[PeerRequest]:
+        """Return the requests to send now; empty while responses are outstanding."""
+        if self._in_flight:
+            return []
+        requests: list[PeerRequest] = []
+        if self._phase is _Phase.RECONCILE:
+            requests.extend(self._reconciler.next_requests())
+            if not requests:
+                # If reconciliation did not converge, fall back to fetching everything.
+                self._phase = _Phase.FETCH if self._reconciler.is_done else _Phase.CURSOR
+        if self._phase is _Phase.FETCH:
+            if self._missing_ids:
+                requests.append(ItemsRequest(0, list(self._missing_ids)[:MAX_ITEMS]))
+            else:
+                self.checkpoint, self._phase = self._first_checkpoint, _Phase.DONE
+        if self._phase is _Phase.CURSOR:
+            nonce, cursor = self.checkpoint or (bytes(8), 0)
+            requests.append(ChangesRequest(0, nonce, cursor, self._frontier))
+        self._in_flight = len(requests)
+        return requests
+
+    def receive(self, request: PeerRequest, response: PeerResponse) -> ReceivedItems:
+        """Process a response. Raises ProtocolError (unasked) if the peer misbehaved."""
+        self._in_flight -= 1
+        self.rounds += not self._in_flight
+        if isinstance(response, ChangesResponse):
+            self.checkpoint = (response.store_nonce, response.cursor)
+            if not response.has_more:
+                self._phase = _Phase.DONE
+            return ReceivedItems(response.identities, response.statements, response.heads)
+        if isinstance(response, ItemsResponse):
+            return self._on_items(response)
+        assert isinstance(request, ReconcileRequest)
+        assert isinstance(response, ReconcileResponse)
+        # Use the first response's cursor, so that items arriving during the exchange come after it.
+        self._first_checkpoint = self._first_checkpoint or (response.store_nonce, response.cursor)
+        difference = self._reconciler.receive(request, response)
+        self._missing_ids.update(dict.fromkeys(difference.remote_only))
+        self.local_only_ids.extend(difference.local_only)
+        return ReceivedItems()
+
+    def _on_items(self, items: ItemsResponse) -> ReceivedItems:
+        received_ids = {
+            signing.parse_signed_object(data, len(data)).object_id
+            for data in (*items.heads, *items.statements, *items.identities)
+        }
+        requested_ids = list(self._missing_ids)[:MAX_ITEMS]
+        if not received_ids <= set(requested_ids):
+            raise ProtocolError(RejectionReason.UNASKED, "items came that were not asked for")
+        # An empty response means the items were superseded. Their replacements arrive as later changes.
+        for item_id in received_ids or requested_ids:
+            del self._missing_ids[item_id]
+        return ReceivedItems(items.identities, items.statements, items.heads)

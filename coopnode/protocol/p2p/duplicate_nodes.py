@@ -1,0 +1,36 @@
+"""Detection of duplicate nodes that use the same member identity.
+
+The evidence is a handshake signed with the member's own key, so the reporting peer need not be trusted. The caller must
+rule out earlier instances of the same node. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from coopnode.protocol import validation
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.encoding import decode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.p2p.message_fields import HASH, MAX_TRANSCRIPT_BYTES, MEMBER, SHORT_ID
+from coopnode.protocol.p2p.session import HANDSHAKE_DOMAIN, SessionRole
+
+_SIDE = (("member id", MEMBER), ("instance", SHORT_ID), ("nonce", HASH))
+_TRANSCRIPT = (
+    ("speaker", validation.one_of(*(role.value for role in SessionRole))),
+    (SessionRole.DIALER.value, validation.tuple_of(*_SIDE)),
+    (SessionRole.LISTENER.value, validation.tuple_of(*_SIDE)),
+)
+
+
+def verify_duplicate_proof(proof: bytes, coop_id: bytes, identity: MemberIdentity) -> bytes:
+    """Verify a handshake signed with the identity's current key and return the signer's instance ID.
+
+    Raises ProtocolError (bad_signature, wrong_shape) or for invalid encoding.
+    """
+    signed = signing.parse_signed_object(proof, MAX_TRANSCRIPT_BYTES)
+    signing.verify_object(signed, HANDSHAKE_DOMAIN, coop_id, identity.current.key)
+    signer, *sides = validation.check_row(decode(signed.body, MAX_TRANSCRIPT_BYTES), _TRANSCRIPT)
+    member_id, instance, _ = sides[signer == SessionRole.LISTENER.value]
+    if member_id != identity.member_id:
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the session was opened for another member")
+    return bytes(instance)

@@ -1,0 +1,465 @@
+"""Peer-to-peer wire messages and their encoding.
+
+A message is a MessagePack array that starts with its type number. Unlike signed objects it need not be canonical, but
+every field is validated on decoding. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, fields
+from typing import Any, ClassVar, get_args
+
+import msgpack
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.encoding import unpack
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    MAX_COLLECTIONS,
+    MAX_ITEMS,
+    MAX_MESSAGE_BYTES,
+    MAX_RETRY_MS,
+    MAX_STREAM,
+    MAX_TRIE_PREFIXES,
+)
+from coopnode.protocol.p2p.message_fields import (
+    COLLECTION,
+    HANDSHAKE_PROOF,
+    HASH,
+    HEAD,
+    HEADS,
+    IDENTITY_LOG,
+    IDS,
+    MEMBER,
+    RANGE_FINGERPRINT,
+    RECON_KEYS,
+    REPLICA,
+    SEGMENT,
+    SHORT_ID,
+    SHORT_IDS,
+    STATEMENTS,
+    STREAM,
+    U32,
+    U64,
+    make_ranges_validator,
+    validate_prefix,
+    validate_trie_node,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class HelloMessage:
+    """First handshake message: the sender's identity, process instance and challenge nonce."""
+
+    version: int
+    coop_id: bytes
+    member_id: bytes
+    instance: bytes
+    nonce: bytes
+    log: list[bytes]
+    """The sender's identity log, so that a node that does not know the sender can verify its proof."""
+    number: ClassVar[int] = 1
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        validation.integer(0, 255),
+        HASH,
+        MEMBER,
+        SHORT_ID,
+        HASH,
+        IDENTITY_LOG,
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class AuthMessage:
+    """Signature over both hellos, proving possession of the key for this session."""
+
+    signature: bytes
+    number: ClassVar[int] = 2
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.binary(64),)
+
+
+@dataclass(frozen=True, slots=True)
+class StatusMessage:
+    """First message of an open session: the sender's chain tip and its copies of the recipient's heads.
+
+    `replica` is the sender's replica mode and may be omitted by full replicas.
+    """
+
+    slot: int
+    block_id: bytes
+    store_nonce: bytes
+    your_heads: list[bytes]
+    replica: str = ReplicaMode.FULL
+    number: ClassVar[int] = 10
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        U64,
+        HASH,
+        SHORT_ID,
+        validation.array(HEAD, 0, MAX_STREAM + 1),
+        REPLICA,
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class PushMessage:
+    """Unsolicited heads, statements and identity statements."""
+
+    heads: list[bytes]
+    statements: list[bytes]
+    identities: list[bytes]
+    number: ClassVar[int] = 11
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (HEADS, STATEMENTS, STATEMENTS)
+
+
+@dataclass(frozen=True, slots=True)
+class ChangesRequest:
+    """Request for the items added after `cursor` in the store generation `store_nonce`."""
+
+    request: int
+    store_nonce: bytes
+    cursor: int
+    frontier: bytes
+    number: ClassVar[int] = 12
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, SHORT_ID, U64, HASH)
+
+
+@dataclass(frozen=True, slots=True)
+class ChangesResponse:
+    """Items in arrival order up to `cursor`. `is_in_sync` is set if both frontiers are equal."""
+
+    request: int
+    store_nonce: bytes
+    cursor: int
+    is_in_sync: bool
+    has_more: bool
+    heads: list[bytes]
+    statements: list[bytes]
+    identities: list[bytes]
+    number: ClassVar[int] = 13
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        U32,
+        SHORT_ID,
+        U64,
+        validation.boolean,
+        validation.boolean,
+        HEADS,
+        STATEMENTS,
+        STATEMENTS,
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class DeltaRequest:
+    """Request for a stream's deltas since `from_rev` in `epoch`."""
+
+    request: int
+    member_id: bytes
+    stream: int
+    epoch: int
+    from_rev: int
+    number: ClassVar[int] = 14
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, MEMBER, STREAM, U64, U64)
+
+
+@dataclass(frozen=True, slots=True)
+class DeltaResponse:
+    """The responder's head and the segments `[rev, [[collection, deflated body], ...]]` leading to it.
+
+    Without segments the requester must use trie sync. Without a head the responder does not have the stream.
+    """
+
+    request: int
+    head: bytes | None
+    segments: list[list[Any]]
+    number: ClassVar[int] = 15
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        U32,
+        validation.nullable(HEAD),
+        validation.array(SEGMENT, 0, MAX_ITEMS),
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class TrieRequest:
+    """Request for the trie nodes at `prefixes`. An empty collection name requests the list of collections."""
+
+    request: int
+    member_id: bytes
+    stream: int
+    state_root: bytes
+    collection: str
+    prefixes: list[str]
+    number: ClassVar[int] = 16
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        U32,
+        MEMBER,
+        STREAM,
+        HASH,
+        COLLECTION,
+        validation.array(validate_prefix, 0, MAX_TRIE_PREFIXES),
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class TrieResponse:
+    """Trie nodes as `[prefix, 0, 16 summaries]` or `[prefix, 1, chunk]`, possibly fewer than requested.
+
+    If the responder does not have the requested state, it returns only its own `head`.
+    """
+
+    request: int
+    head: bytes | None
+    state: bytes
+    items: list[list[Any]]
+    number: ClassVar[int] = 17
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        U32,
+        validation.nullable(HEAD),
+        validation.blob(0, 128 * MAX_COLLECTIONS),
+        validation.array(validate_trie_node, 0, MAX_TRIE_PREFIXES),
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class BlocksRequest:
+    """Request for the finalized blocks after `after_slot`."""
+
+    request: int
+    after_slot: int
+    number: ClassVar[int] = 18
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, U64)
+
+
+@dataclass(frozen=True, slots=True)
+class BlocksResponse:
+    """Finality certificates and the identity statements needed to verify them."""
+
+    request: int
+    has_more: bool
+    certificates: list[bytes]
+    identities: list[bytes]
+    number: ClassVar[int] = 19
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        U32,
+        validation.boolean,
+        validation.array(validation.blob(1, MAX_MESSAGE_BYTES), 0, MAX_ITEMS),
+        STATEMENTS,
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class PingMessage:
+    """Liveness probe."""
+
+    nonce: int
+    number: ClassVar[int] = 20
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U64,)
+
+
+@dataclass(frozen=True, slots=True)
+class PongMessage:
+    """Reply to a ping."""
+
+    nonce: int
+    number: ClassVar[int] = 21
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U64,)
+
+
+@dataclass(frozen=True, slots=True)
+class DuplicateNodeMessage:
+    """Warning that another live node, `instance`, uses the recipient's identity. `proof` is its handshake."""
+
+    instance: bytes
+    proof: bytes = b""
+    number: ClassVar[int] = 22
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_ID, HANDSHAKE_PROOF)
+
+
+@dataclass(frozen=True, slots=True)
+class CloseMessage:
+    """Closes the session. `reason` is a rejection reason or 'leaving'."""
+
+    reason: str
+    detail: str
+    number: ClassVar[int] = 23
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (validation.text(1, 40), validation.text(0, 500))
+
+
+@dataclass(frozen=True, slots=True)
+class ReconcileRequest:
+    """Set reconciliation request. Each key range is skipped, fingerprinted or listed."""
+
+    request: int
+    salt: bytes
+    ranges: list[list[Any]]
+    number: ClassVar[int] = 24
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        U32,
+        validation.binary(16),
+        make_ranges_validator(validation.validate_nil, RANGE_FINGERPRINT, RECON_KEYS),
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class ReconcileResponse:
+    """The requested ranges or their subranges, with the responder's current cursor.
+
+    Each range is skipped, fingerprinted, listed by ID, or given as `[IDs the requester lacks, keys the responder
+    lacks]`.
+    """
+
+    request: int
+    store_nonce: bytes
+    cursor: int
+    ranges: list[list[Any]]
+    number: ClassVar[int] = 25
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (
+        U32,
+        SHORT_ID,
+        U64,
+        make_ranges_validator(
+            validation.validate_nil, RANGE_FINGERPRINT, IDS, validation.tuple_of(("have", IDS), ("need", RECON_KEYS))
+        ),
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class ItemsRequest:
+    """Request for items by ID."""
+
+    request: int
+    ids: list[bytes]
+    number: ClassVar[int] = 26
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, validation.array(HASH, 1, MAX_ITEMS))
+
+
+@dataclass(frozen=True, slots=True)
+class ItemsResponse:
+    """The requested items that the responder still has, possibly truncated."""
+
+    request: int
+    heads: list[bytes]
+    statements: list[bytes]
+    identities: list[bytes]
+    number: ClassVar[int] = 27
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, HEADS, STATEMENTS, STATEMENTS)
+
+
+@dataclass(frozen=True, slots=True)
+class HaveMessage:
+    """Plumtree IHAVE: announces items by short ID."""
+
+    ids: bytes
+    number: ClassVar[int] = 28
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_IDS,)
+
+
+@dataclass(frozen=True, slots=True)
+class GraftMessage:
+    """Plumtree GRAFT: requests items by short ID and makes the link eager."""
+
+    ids: bytes
+    number: ClassVar[int] = 29
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (SHORT_IDS,)
+
+
+@dataclass(frozen=True, slots=True)
+class PruneMessage:
+    """Plumtree PRUNE: makes the link lazy."""
+
+    number: ClassVar[int] = 30
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class BusyMessage:
+    """Declines a request because of load. Ask another peer or retry after `retry_ms`."""
+
+    request: int
+    retry_ms: int
+    number: ClassVar[int] = 31
+    checks: ClassVar[tuple[validation.FieldValidator, ...]] = (U32, validation.integer(1, MAX_RETRY_MS))
+
+
+WireMessage = (
+    HelloMessage
+    | AuthMessage
+    | StatusMessage
+    | PushMessage
+    | ChangesRequest
+    | ChangesResponse
+    | DeltaRequest
+    | DeltaResponse
+    | TrieRequest
+    | TrieResponse
+    | BlocksRequest
+    | BlocksResponse
+    | PingMessage
+    | PongMessage
+    | DuplicateNodeMessage
+    | CloseMessage
+    | ReconcileRequest
+    | ReconcileResponse
+    | ItemsRequest
+    | ItemsResponse
+    | HaveMessage
+    | GraftMessage
+    | PruneMessage
+    | BusyMessage
+)
+PeerRequest = ChangesRequest | DeltaRequest | TrieRequest | BlocksRequest | ReconcileRequest | ItemsRequest
+PeerResponse = ChangesResponse | DeltaResponse | TrieResponse | BlocksResponse | ReconcileResponse | ItemsResponse
+RESPONSE_TYPES: dict[type[PeerRequest], type[PeerResponse]] = {
+    ChangesRequest: ChangesResponse,
+    DeltaRequest: DeltaResponse,
+    TrieRequest: TrieResponse,
+    BlocksRequest: BlocksResponse,
+    ReconcileRequest: ReconcileResponse,
+    ItemsRequest: ItemsResponse,
+}
+
+MESSAGE_TYPES: dict[int, Callable[..., WireMessage]] = {kind.number: kind for kind in get_args(WireMessage)}
+OPTIONAL_LAST_FIELD_TYPES: tuple[type[WireMessage], ...] = (StatusMessage, DuplicateNodeMessage)
+"""Messages whose last field is optional and omitted when it has its default value."""
+_FIELD_NAMES = {kind.number: tuple(field.name for field in fields(kind)) for kind in get_args(WireMessage)}
+_SHAPES = {
+    kind.number: tuple(zip(_FIELD_NAMES[kind.number], kind.checks, strict=True)) for kind in get_args(WireMessage)
+}
+# Shape without the optional last field, and that field's default.
+_SHORT_FORMS = {
+    kind.number: (_SHAPES[kind.number][:-1], fields(kind)[-1].default) for kind in OPTIONAL_LAST_FIELD_TYPES
+}
+# Reused because each new Packer allocates 1 MB; see `encoding`.
+_pack = msgpack.Packer(use_bin_type=True).pack
+
+
+def encode_wire_message(message: WireMessage) -> bytes:
+    """Encode a wire message."""
+    names = _FIELD_NAMES[message.number]
+    row = [message.number, *[getattr(message, name) for name in names]]
+    if message.number in _SHORT_FORMS and row[-1] == _SHORT_FORMS[message.number][1]:
+        row.pop()
+    return bytes(_pack(row))
+
+
+def decode_wire_message(data: bytes) -> WireMessage:
+    """Decode a wire message and validate every field.
+
+    Raises ProtocolError for invalid encoding or shape, or (unknown_kind) for an unknown type.
+    """
+    if len(data) > MAX_MESSAGE_BYTES:
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"a message has at most {MAX_MESSAGE_BYTES} bytes")
+    row = unpack(data)
+    if type(row) is not list or not row or type(row[0]) is not int:
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "a message is a list that begins with its number")
+    message_type: Any = MESSAGE_TYPES.get(row[0])
+    if message_type is None:
+        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"message {row[0]} is not known here")
+    checks = _SHAPES[row[0]]
+    if row[0] in _SHORT_FORMS and len(row) == len(checks):
+        checks = _SHORT_FORMS[row[0]][0]
+    validation.check_row(row[1:], checks)
+    message: WireMessage = message_type(*row[1:])
+    return message

@@ -1,0 +1,78 @@
+"""Deciding whether a rejected item proves misbehavior by the peer that sent it.
+
+Honest nodes validate items before relaying them, so a context-free violation is the sender's fault. Most rejections
+prove nothing because honest nodes can differ in blocks, identities, clocks and versions. In particular, a signature is
+checked against an identity log, and the peer's may be longer or shorter than ours. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import Enum
+
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.crypto.identity import IdentityStatement
+from coopnode.protocol.crypto.signing import SignedObject
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+
+ENCODING_FAULTS = frozenset(
+    {
+        RejectionReason.TRUNCATED,  # No protocol version signs a partial value.
+        RejectionReason.TRAILING,
+        RejectionReason.MALFORMED,
+        RejectionReason.FORBIDDEN_TYPE,  # Floats and extensions never occur in signed data.
+        RejectionReason.NOT_CANONICAL,  # Signers always use the canonical encoding.
+    }
+)
+"""Encoding violations, which prove misbehavior for every item kind and protocol version.
+
+Excluded because a newer peer may relay what we do not understand: unknown_kind, wrong_version, wrong_shape,
+out_of_range, too_large, too_deep, wrong_choice, wrong_method and unknown_effect. Also excluded is every reason that
+depends on a node's state or clock.
+"""
+IDENTITY_FAULTS = ENCODING_FAULTS | {
+    RejectionReason.BAD_KEY,  # Key validity is context-free.
+    RejectionReason.BAD_SIGNATURE,  # The statement names its own signing key.
+    RejectionReason.NOT_SUCCESSOR,  # The predecessor is named by hash, so all nodes use the same one.
+    RejectionReason.EPOCH_NOT_FENCED,  # Likewise.
+}
+"""Reasons that prove misbehavior for identity statements, which are self-contained."""
+
+
+class PeerVerdict(Enum):
+    """What a rejected item implies about its sender."""
+
+    EXCUSED = "excused"
+    """An honest node could have sent it."""
+    SUSPECT = "suspect"
+    """Honest only if the peer knows a key change that we lack. Fetch its identities and check again."""
+    PROVED = "proved"
+    """No honest node could have sent it."""
+
+
+def classify_bad_signature(
+    signed: SignedObject,
+    domain: str,
+    coop_id: bytes,
+    epoch: int,
+    log: Iterable[IdentityStatement],
+    *,
+    has_peer_log: bool,
+) -> PeerVerdict:
+    """Classify a peer that sent an object of `epoch` with a rejected signature.
+
+    `log` holds all known identity statements of the author, including losing forks. `has_peer_log` says that the peer's
+    have been merged in.
+
+    The peer is excused if any key in the log verifies the signature, since it may lag behind or follow another fork. Up
+    to the first statement's epoch only one key can exist, so a failure there is conclusive.
+    """
+    log = list(log)
+    for key in {statement.key for statement in log}:
+        try:
+            signing.verify_object(signed, domain, coop_id, key)
+        except ProtocolError:
+            continue
+        return PeerVerdict.EXCUSED
+    is_first_key_epoch = any(statement.seq == 0 and epoch <= statement.epoch for statement in log)
+    return PeerVerdict.PROVED if has_peer_log or is_first_key_epoch else PeerVerdict.SUSPECT

@@ -1,0 +1,90 @@
+"""Overlay topology: a full mesh for small co-ops and random peer sampling for larger ones.
+
+The roster is known, so no peer discovery is needed. Each node always chooses some outbound peers itself, which prevents
+eclipse attacks. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from coopnode.protocol.limits import (
+    FULL_MESH_MEMBERS,
+    MAX_PEER_CONNECTIONS,
+    MIN_CONNECTIONS,
+    MIN_OUTBOUND_CONNECTIONS,
+    ROTATE_AFTER_ITEMS,
+    ROTATE_AFTER_MS,
+)
+from coopnode.protocol.p2p.plumtree import LinkStats
+
+Shuffle = Callable[[Sequence[bytes]], list[bytes]]
+"""Returns its input in random order."""
+
+
+@dataclass(frozen=True, slots=True)
+class OverlayConnection:
+    """The attributes of a connection that peer selection depends on."""
+
+    is_outbound: bool
+    is_unresponsive: bool = False
+
+
+def is_full_mesh(member_count: int) -> bool:
+    """Return whether a co-op of this size, including this node, uses a full mesh."""
+    return member_count <= FULL_MESH_MEMBERS
+
+
+def select_peers_to_dial(
+    own_id: bytes,
+    members: Iterable[bytes],
+    connections: Mapping[bytes, OverlayConnection],
+    shuffle: Shuffle,
+    reachable: Collection[bytes] | None = None,
+) -> list[bytes]:
+    """Return the members to dial now. Sampling is limited to `reachable` if it is given."""
+    others = set(members) - {own_id}
+    existing = [connection for peer, connection in connections.items() if peer in others]
+    if is_full_mesh(len(others) + 1):
+        return sorted(others - connections.keys())
+    # An unresponsive peer may only be slow, so keep it connected but dial another.
+    alive = [connection for connection in existing if not connection.is_unresponsive]
+    # Fill outbound slots first. Together with inbound connections they usually suffice.
+    missing_outbound = MIN_OUTBOUND_CONNECTIONS - sum(connection.is_outbound for connection in alive)
+    count = missing_outbound if missing_outbound > 0 else max(0, MIN_CONNECTIONS - len(alive))
+    if not count:
+        return []
+    # Sample only reachable members, or most attempts would fail when few are reachable.
+    candidates = others if reachable is None else others.intersection(reachable)
+    return shuffle(sorted(candidates - connections.keys()))[:count]
+
+
+def can_accept_connection(member_count: int, connection_count: int) -> bool:
+    """Return whether another inbound connection can be accepted."""
+    return is_full_mesh(member_count) or connection_count < MAX_PEER_CONNECTIONS
+
+
+def is_evaluation_complete(stats: LinkStats, now_ms: int) -> bool:
+    """Return whether enough items and time have passed to judge a link's usefulness."""
+    return stats.items_seen >= ROTATE_AFTER_ITEMS and now_ms - stats.since_ms >= ROTATE_AFTER_MS
+
+
+def select_peer_to_rotate(
+    stats_by_peer: Mapping[bytes, LinkStats], connections: Mapping[bytes, OverlayConnection], now_ms: int
+) -> bytes | None:
+    """Return an outbound peer to replace because it relays nothing, or None.
+
+    Peers are replaced one at a time. This can also hit an honest peer that learns everything from us, which then simply
+    finds another connection.
+    """
+    for peer, stats in sorted(stats_by_peer.items()):
+        connection = connections.get(peer)
+        if (
+            connection is not None
+            and connection.is_outbound
+            and not stats.items_relayed
+            and is_evaluation_complete(stats, now_ms)
+        ):
+            return peer
+    return None

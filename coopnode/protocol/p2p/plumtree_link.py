@@ -1,0 +1,122 @@
+"""Per-connection state and send queue for Plumtree broadcast (sans-I/O).
+
+The queue is keyed by item slot and newer items replace older ones, so a slow peer costs memory in proportion to the
+number of streams, not their update rate. See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from dataclasses import dataclass, field
+from itertools import islice
+
+from coopnode.protocol.limits import MAX_ITEMS, MAX_QUEUED_ITEMS, MAX_RESPONSE_BYTES, SHORT_ID_BYTES
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.protocol.p2p.messages import GraftMessage, HaveMessage, PruneMessage, PushMessage
+
+ItemSlot = tuple[ItemKind, bytes]
+
+
+@dataclass(slots=True)
+class PlumtreeLink:
+    """Plumtree state of the connection to member `peer`."""
+
+    peer: bytes
+    since_ms: int
+    eager: bool = True
+    suspect: bool = False
+    prune_pending: bool = False
+    """Whether a prune message must be sent."""
+    graft_pending: bool = False
+    """Whether a graft message must be sent for `graft_ids`."""
+    failed_grafts: int = 0
+    """Items announced but not delivered since the peer's last delivery."""
+    score: int = 0
+    """Increases with each new item delivered and decreases with each duplicate."""
+    items_seen: int = 0
+    items_relayed: int = 0
+    queue: OrderedDict[ItemSlot, tuple[GossipItem, bool]] = field(default_factory=OrderedDict)
+    """Queued items, each with a flag that forces a full push even if the link becomes lazy."""
+    announcements: dict[bytes, None] = field(default_factory=dict)
+    graft_ids: dict[bytes, None] = field(default_factory=dict)
+
+    @property
+    def has_pending(self) -> bool:
+        """Whether a message is ready to send immediately."""
+        return bool(self.prune_pending or self.graft_pending or self.queue)
+
+    def enqueue_item(self, item: GossipItem, *, force_eager: bool) -> bool:
+        """Queue an item and return whether the link was idle before."""
+        had_pending = self.has_pending
+        self.announcements.pop(item.item_id[:SHORT_ID_BYTES], None)
+        # A replacement keeps its queue position, so a busy stream is not starved.
+        self.queue[item.kind, item.slot] = (item, force_eager)
+        if len(self.queue) > MAX_QUEUED_ITEMS:
+            self.queue.popitem(last=False)  # Anti-entropy delivers it later.
+        return not had_pending
+
+    def enqueue_announcement(self, short_id: bytes) -> None:
+        """Queue a short ID for lazy push."""
+        self.announcements[short_id] = None
+        if len(self.announcements) > MAX_QUEUED_ITEMS:
+            del self.announcements[next(iter(self.announcements))]
+
+    def discard_queued(self, short_id: bytes, item: GossipItem | None) -> bool:
+        """Remove an item or announcement that the peer already has, and return whether it was queued."""
+        if item is not None and self.queue.get((item.kind, item.slot), (None, False))[0] is item:
+            del self.queue[item.kind, item.slot]
+            return True
+        return self.announcements.pop(short_id, short_id) is None
+
+    def make_lazy(self) -> list[bytes]:
+        """Switch to lazy push. Dequeue the items that are not forced and return their short IDs."""
+        self.eager, self.score = False, 0
+        slots = [slot for slot, (_, force_eager) in self.queue.items() if not force_eager]
+        return [self.queue.pop(slot)[0].item_id[:SHORT_ID_BYTES] for slot in slots]
+
+    def request_graft(self, short_id: bytes | None) -> None:
+        """Switch to eager push and queue a graft, requesting `short_id` if given."""
+        self.eager, self.prune_pending, self.graft_pending = True, False, True
+        if short_id is not None:
+            self.graft_ids[short_id] = None
+
+    def pop_message(
+        self, *, include_announcements: bool
+    ) -> PushMessage | HaveMessage | GraftMessage | PruneMessage | None:
+        """Return the next message to send, or None."""
+        if self.prune_pending:
+            self.prune_pending = False
+            return PruneMessage()
+        if self.graft_pending:
+            ids = _pop_short_ids(self.graft_ids)
+            self.graft_pending = bool(self.graft_ids)
+            return GraftMessage(ids)
+        if self.queue:
+            return self._pop_items()
+        return HaveMessage(_pop_short_ids(self.announcements)) if include_announcements and self.announcements else None
+
+    def _pop_items(self) -> PushMessage:
+        message = PushMessage([], [], [])
+        size = 0
+        while self.queue and size < MAX_RESPONSE_BYTES:
+            (kind, _), (item, _) = next(iter(self.queue.items()))
+            batch: list[bytes] = getattr(message, kind.value)
+            if len(batch) >= MAX_ITEMS:
+                break
+            self.queue.popitem(last=False)
+            batch.append(item.data)
+            size += len(item.data)
+        return message
+
+
+def split_short_ids(joined: bytes) -> list[bytes]:
+    """Split the concatenated short IDs of a have or graft message."""
+    return [joined[offset : offset + SHORT_ID_BYTES] for offset in range(0, len(joined), SHORT_ID_BYTES)]
+
+
+def _pop_short_ids(short_ids: dict[bytes, None]) -> bytes:
+    """Remove up to MAX_ITEMS of the oldest short IDs and return them concatenated."""
+    batch = list(islice(short_ids, MAX_ITEMS))
+    for short_id in batch:
+        del short_ids[short_id]
+    return b"".join(batch)

@@ -1,0 +1,269 @@
+"""Syncing a stream to a signed head, by deltas where possible and otherwise by trie sync (sans-I/O).
+
+Every returned chunk is verified against the signed root, so it can be stored immediately and an interrupted sync can
+resume. Trie sync descends only into subtrees that differ, so it serves initial replication, repair and catch-up alike.
+A partial replica syncs only the wanted collections and keeps the signed summaries of the rest. See
+protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+
+from coopnode.protocol import validation
+from coopnode.protocol.catalog import chunks, trie
+from coopnode.protocol.catalog.chunks import RecordChunk
+from coopnode.protocol.catalog.head import SignedHead
+from coopnode.protocol.catalog.records import check_collection
+from coopnode.protocol.catalog.scope import CollectionFilter, accept_all_collections, get_skipped_collections
+from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSummary
+from coopnode.protocol.encoding import decode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import (
+    CHUNK_ENTRIES,
+    LEAF_ENTRIES,
+    MAX_COLLECTION_BYTES,
+    MAX_COLLECTIONS,
+    MAX_INT,
+    MAX_TRIE_DEPTH,
+    MAX_TRIE_PREFIXES,
+    MIB,
+    RECORDS_PER_REQUEST,
+)
+from coopnode.protocol.p2p.messages import DeltaRequest, TrieRequest, TrieResponse
+
+MAX_COLLECTION_TOTAL = 2**53
+"""Limit on a collection's record count and size, so that sums of unverified values cannot overflow."""
+_STATE = validation.array(
+    validation.tuple_of(
+        ("collection", validation.text(1, MAX_COLLECTION_BYTES)),
+        ("count", validation.integer(1, MAX_COLLECTION_TOTAL)),
+        ("size", validation.integer(0, MAX_COLLECTION_TOTAL)),
+        ("root", validation.binary(32)),
+    ),
+    0,
+    MAX_COLLECTIONS,
+)
+MAX_UNPACKED_BYTES = 16 * MIB
+"""Limit on decompressed data per response, since highly compressible chunks could exhaust memory."""
+SummaryLookup = Callable[[str, str], SubtreeSummary]
+"""Returns the local summary of the subtree at (collection, prefix)."""
+
+
+@dataclass(frozen=True, slots=True)
+class SubtreeReplacement:
+    """Replaces the subtree at `prefix` with `chunk` (None if empty). `packed` is the chunk as received."""
+
+    collection: str
+    prefix: str
+    summary: SubtreeSummary
+    chunk: RecordChunk | None
+    packed: bytes
+
+
+def make_delta_request(head: SignedHead, from_rev: int) -> DeltaRequest:
+    """Return a request for the deltas from our `from_rev` to `head`, within the same epoch."""
+    return DeltaRequest(0, head.stream.member_id, head.stream.number, head.version.epoch, from_rev)
+
+
+def describe_head_mismatch(head: SignedHead, records: int, size: int) -> str | None:
+    """Return an error message if the head's totals differ from its verified state, else None."""
+    if (records, size) == (head.record_count, head.record_bytes):
+        return None
+    return (
+        f"the author's head says {head.record_count} records of {head.record_bytes} bytes, "
+        f"the state that it signs has {records} of {size}"
+    )
+
+
+class TrieSync:
+    """Descends from a signed state root to the chunks that differ from the local copy.
+
+    Send `next_requests` and pass each response to `receive` until `is_done`. `local` summarizes the collections stored
+    here; `collection_filter` selects those to replicate.
+    """
+
+    def __init__(
+        self,
+        head: SignedHead,
+        local: Mapping[str, SubtreeSummary],
+        get_summary: SummaryLookup,
+        collection_filter: CollectionFilter = accept_all_collections,
+    ) -> None:
+        self.head = head
+        self.collections: dict[str, SubtreeSummary] | None = None
+        self.skipped_collections: dict[str, SubtreeSummary] = {}
+        """Signed summaries of the collections that are not replicated. Set together with `collections`."""
+        self.author_fault: str | None = None
+        """Set if the head's totals contradict its collections.
+
+        The signed root is authoritative, so the data is kept, but the stream is marked as desynced and the peer is not
+        blamed.
+        """
+        self._local = dict(local)
+        self._get_summary = get_summary
+        self._collection_filter = collection_filter
+        self._queue: deque[tuple[str, str]] = deque()
+        self._expected: dict[tuple[str, str], SubtreeSummary] = {}
+        self._state_requested = False
+        self._missing_count = 0
+
+    @property
+    def is_done(self) -> bool:
+        """Whether all differences have been returned."""
+        return self.collections is not None and not self._expected
+
+    @property
+    def missing_count(self) -> int:
+        """Number of records under the outstanding prefixes, for progress display.
+
+        This is an estimate until the end, because a malicious peer can shift counts between subtrees.
+        """
+        return self._missing_count
+
+    def is_needed(self, request: TrieRequest) -> bool:
+        """Return whether the request covers anything that has not been received yet."""
+        if not request.collection:
+            return self.collections is None
+        return any((request.collection, prefix) in self._expected for prefix in request.prefixes)
+
+    def next_requests(self) -> list[TrieRequest]:
+        """Return the requests that can be sent now. Each is returned once."""
+        if self.collections is None:
+            if self._state_requested:
+                return []
+            self._state_requested = True
+            return [self._make_request("", [])]
+        batches: list[TrieRequest] = []
+        while self._queue:
+            collection, prefixes, records = self._queue[0][0], list[str](), 0
+            while self._queue and self._queue[0][0] == collection and records < RECORDS_PER_REQUEST:
+                location = self._queue.popleft()
+                if location not in self._expected:
+                    continue  # It was requeued, but the response arrived after all.
+                # An inner node returns 16 summaries, which cost about as much as a few records.
+                prefix, expected = location[1], self._expected[location].count
+                records += expected if expected <= CHUNK_ENTRIES else LEAF_ENTRIES
+                prefixes.append(prefix)
+                if len(prefixes) == MAX_TRIE_PREFIXES:
+                    break
+            if prefixes:
+                batches.append(self._make_request(collection, prefixes))
+        return batches
+
+    def requeue(self, request: TrieRequest) -> None:
+        """Queue a request's prefixes again because no response will arrive."""
+        if not request.collection:
+            self._state_requested = False
+        for prefix in request.prefixes:
+            location = (request.collection, prefix)
+            if location in self._expected and location not in self._queue:
+                self._queue.append(location)
+
+    def receive(self, request: TrieRequest, response: TrieResponse) -> list[SubtreeReplacement]:
+        """Verify a response against the signed root and return the changes to the local copy.
+
+        Raises ProtocolError (chunk_mismatch, root_mismatch or invalid encoding) if the peer misbehaved. The whole
+        response is then discarded; call `requeue` to try another peer.
+        """
+        if not request.collection:
+            return self._receive_state(response.state) if self.collections is None else []
+        if not response.items:
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the answer holds nothing of what was asked for")
+        # Verify every item before changing any state, so that a bad last item does not lose the earlier prefixes.
+        unanswered = dict.fromkeys(request.prefixes)
+        changes: list[SubtreeReplacement] = []
+        children: list[tuple[str, SubtreeSummary]] = []
+        received: list[str] = []
+        unpacked = 0
+        for prefix, node_type, body in response.items:
+            if prefix not in unanswered:
+                raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a subtree came that was not asked for")
+            if unpacked > MAX_UNPACKED_BYTES:
+                break  # The size of the rest is unknown until it is decompressed, so request it again.
+            del unanswered[prefix]
+            expected = self._expected.get((request.collection, prefix))
+            if expected is None:
+                continue  # Another peer answered first.
+            received.append(prefix)
+            if node_type == 1:
+                changes.append(self._receive_chunk((request.collection, prefix), expected, body))
+                unpacked += changes[-1].summary.size
+            else:
+                children.extend(self._receive_node(prefix, expected, [SubtreeSummary(*row) for row in body]))
+        for prefix in received:
+            self._missing_count -= self._expected.pop((request.collection, prefix)).count
+        for prefix, child in children:
+            local = self._get_summary(request.collection, prefix)
+            changes.extend(self._compare(request.collection, prefix, child, local))
+        # The peer may truncate a response; request the remainder again.
+        left = [(request.collection, prefix) for prefix in unanswered]
+        self._queue.extend(location for location in left if location in self._expected)
+        return changes
+
+    def _make_request(self, collection: str, prefixes: list[str]) -> TrieRequest:
+        stream = self.head.stream
+        return TrieRequest(0, stream.member_id, stream.number, self.head.state_root, collection, prefixes)
+
+    def _receive_state(self, body: bytes) -> list[SubtreeReplacement]:
+        rows = decode(body, 128 * MAX_COLLECTIONS)
+        _STATE(rows, "state")
+        state = {name: SubtreeSummary(count, size, root) for name, count, size, root in rows}
+        for name in state:
+            check_collection(name)
+        if [row[0] for row in rows] != sorted(state) or trie.compute_state_root(state) != self.head.state_root:
+            raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the collections are not those that the author signed")
+        self.collections = state
+        records, size = (
+            sum(summary.count for summary in state.values()),
+            sum(summary.size for summary in state.values()),
+        )
+        self.author_fault = describe_head_mismatch(self.head, records, size)
+        self.skipped_collections = get_skipped_collections(state, self._collection_filter)
+        changes = []
+        for name in sorted({*state, *self._local} - self.skipped_collections.keys()):
+            changes.extend(
+                self._compare(name, "", state.get(name, EMPTY_SUMMARY), self._local.get(name, EMPTY_SUMMARY))
+            )
+        return changes
+
+    def _compare(
+        self, collection: str, prefix: str, remote: SubtreeSummary, local: SubtreeSummary
+    ) -> list[SubtreeReplacement]:
+        # Compare only hashes. A hash commits to count and size, whereas the counts sent with it are just hints.
+        if remote.hash == local.hash:
+            return []
+        if remote.count == 0:
+            return [SubtreeReplacement(collection, prefix, EMPTY_SUMMARY, None, b"")]
+        self._expected[collection, prefix] = remote
+        self._missing_count += remote.count
+        self._queue.append((collection, prefix))
+        return []
+
+    def _receive_chunk(self, location: tuple[str, str], expected: SubtreeSummary, packed: bytes) -> SubtreeReplacement:
+        collection, prefix = location
+        chunk = chunks.decode_chunk(packed, prefix)
+        summary = trie.summarize_entries(chunk.entries, len(prefix))
+        if summary.hash != expected.hash:
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the records are not those that the author signed")
+        return SubtreeReplacement(collection, prefix, summary, chunk, packed)
+
+    def _receive_node(
+        self, prefix: str, expected: SubtreeSummary, children: list[SubtreeSummary]
+    ) -> list[tuple[str, SubtreeSummary]]:
+        """Verify the 16 children of a node and return each with its prefix.
+
+        A node's hash does not commit to how its count is distributed among the children. Counts are therefore used only
+        to detect empty subtrees, and must agree with the hash on that, or a malicious peer could make us delete a
+        subtree.
+        """
+        count, total = sum(child.count for child in children), sum(child.size for child in children)
+        if len(prefix) >= MAX_TRIE_DEPTH or count <= LEAF_ENTRIES:
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a leaf has no nodes below it")
+        if max(count, total) > MAX_INT or any((child.count == 0) != (child.hash == EMPTY_HASH) for child in children):
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the counts of the subtrees contradict themselves")
+        if trie.join_summaries(children).hash != expected.hash:
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the subtrees are not those that the author signed")
+        return [(prefix + nibble, child) for nibble, child in zip(trie.HEX, children, strict=True)]

@@ -1,0 +1,184 @@
+"""Monthly statements: each member's net position for its trade with other members.
+
+Every amount is a debit on one statement and a credit on another, so all balances and the co-op's fees sum to exactly
+zero. See protocol/spec/treasury.md.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.treasury.accounts import (
+    NOT_BILLED,
+    AccountEntry,
+    AccountKey,
+    AccountReconciliation,
+    BilledAmounts,
+    TradeKey,
+)
+from coopnode.protocol.treasury.journal import MAX_MONTH, JournalEntry, JournalEntryKind
+
+CENTRAL_BILLING_PARAMETER = "central_billing"
+"""The policy parameter that enables central billing."""
+SETTLEMENT_KINDS = frozenset({JournalEntryKind.FEE, JournalEntryKind.PAYMENT, JournalEntryKind.PAYOUT})
+"""Kinds of journal entry that settle a statement."""
+
+
+@dataclass(frozen=True, slots=True)
+class StatementLine:
+    """One member's sales to another in a month, as far as both agree that they are centrally billed."""
+
+    month: int
+    currency: str
+    seller: bytes
+    buyer: bytes
+    billed: BilledAmounts
+
+
+@dataclass(frozen=True, slots=True)
+class StatementDiscrepancy:
+    """Differing reports of a trade. Only the agreed part appears on a statement."""
+
+    month: int
+    currency: str
+    seller: bytes
+    buyer: bytes
+    seller_report: BilledAmounts
+    buyer_report: BilledAmounts
+
+
+@dataclass(slots=True)
+class MemberStatement:
+    """A member's statement in one currency. A positive balance is owed to the member."""
+
+    sold_minor: int = 0
+    sold_off_minor: int = 0
+    """Credits against its sales."""
+    bought_minor: int = 0
+    bought_off_minor: int = 0
+    fee_minor: int = 0
+    fee_paid_minor: int = 0
+    net_paid_minor: int = 0
+    """Payments other than the fee, less payouts received."""
+    entry_count: int = 0
+    """Number of journal entries applied."""
+
+    @property
+    def balance_minor(self) -> int:
+        """The net balance."""
+        return self.sold_minor - self.sold_off_minor - self.bought_minor + self.bought_off_minor - self.fee_minor
+
+    @property
+    def open_minor(self) -> int:
+        """The balance left after the journal entries."""
+        return self.balance_minor + self.fee_paid_minor + self.net_paid_minor
+
+    def get_settlement_entries(self) -> list[tuple[JournalEntryKind, int]]:
+        """Return the journal entries that settle the statement: the fee and the pass-through amount.
+
+        A single transfer of `open_minor` covers both.
+        """
+        fee_minor = max(0, self.fee_minor - self.fee_paid_minor)
+        pass_through_minor = self.open_minor + fee_minor
+        entries = [
+            (JournalEntryKind.FEE, fee_minor),
+            (JournalEntryKind.PAYOUT, pass_through_minor),
+            (JournalEntryKind.PAYMENT, -pass_through_minor),
+        ]
+        return [(kind, amount_minor) for kind, amount_minor in entries if amount_minor > 0]
+
+
+@dataclass(frozen=True, slots=True)
+class StatementRun:
+    """All members' statements for a period."""
+
+    statements: Mapping[tuple[bytes, str], MemberStatement]
+    """By member and currency."""
+    lines: tuple[StatementLine, ...]
+    discrepancies: tuple[StatementDiscrepancy, ...]
+    coop_fees: Mapping[str, int]
+    """The co-op's fees by currency. Together with all balances they sum to zero."""
+
+
+def is_central_billing_enabled(policy: Mapping[str, PolicyValue]) -> bool:
+    """Return whether newly quoted orders are settled through monthly statements."""
+    return parameters.get_choice_parameter(policy, CENTRAL_BILLING_PARAMETER) == "yes"
+
+
+def build_statements(
+    accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]],
+    reconciliation: AccountReconciliation,
+    journal: Iterable[JournalEntry],
+    first: int = 0,
+    last: int = MAX_MONTH,
+) -> StatementRun:
+    """Build the statements for the months *first* to *last*.
+
+    *accounts* and *reconciliation* cover these months; *journal* is the complete journal.
+    """
+    statements: defaultdict[tuple[bytes, str], MemberStatement] = defaultdict(MemberStatement)
+    coop_fees: defaultdict[str, int] = defaultdict(int)
+    lines, discrepancies = _match_reports(accounts)
+    for line in lines:
+        seller_statement, buyer_statement = (
+            statements[line.seller, line.currency],
+            statements[line.buyer, line.currency],
+        )
+        seller_statement.sold_minor += line.billed.charged_minor
+        seller_statement.sold_off_minor += line.billed.credited_minor
+        buyer_statement.bought_minor += line.billed.charged_minor
+        buyer_statement.bought_off_minor += line.billed.credited_minor
+    for key, totals in reconciliation.totals.items():
+        if totals.fee_minor:
+            statements[key].fee_minor = totals.fee_minor
+    for (_, currency), fee_minor in reconciliation.fees.items():
+        coop_fees[currency] += fee_minor
+    for journal_entry in journal:
+        if (
+            journal_entry.kind in SETTLEMENT_KINDS
+            and journal_entry.member_id is not None
+            and first <= journal_entry.accounting_month <= last
+        ):
+            _apply_journal_entry(statements[journal_entry.member_id, journal_entry.currency], journal_entry)
+    return StatementRun(dict(sorted(statements.items())), tuple(lines), tuple(discrepancies), dict(coop_fees))
+
+
+def _apply_journal_entry(statement: MemberStatement, journal_entry: JournalEntry) -> None:
+    statement.entry_count += 1
+    if journal_entry.kind is JournalEntryKind.FEE:
+        statement.fee_paid_minor += journal_entry.amount_minor
+    else:
+        statement.net_paid_minor += (
+            journal_entry.amount_minor
+            if journal_entry.kind is JournalEntryKind.PAYMENT
+            else -journal_entry.amount_minor
+        )
+
+
+def _match_reports(
+    accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry]],
+) -> tuple[list[StatementLine], list[StatementDiscrepancy]]:
+    """Return the agreed amounts of each trade, and the discrepancies."""
+    seller_reports: dict[TradeKey, BilledAmounts] = {}
+    buyer_reports: dict[TradeKey, BilledAmounts] = {}
+    for member_id, entries in accounts.items():
+        for key, entry in entries.items():
+            if key.counterparty != member_id:
+                seller_reports[key.month, key.currency, member_id, key.counterparty] = entry.sold_bill
+                buyer_reports[key.month, key.currency, key.counterparty, member_id] = entry.bought_bill
+    lines, discrepancies = [], []
+    for trade in sorted(seller_reports.keys() | buyer_reports.keys()):
+        seller_report, buyer_report = seller_reports.get(trade, NOT_BILLED), buyer_reports.get(trade, NOT_BILLED)
+        agreed = BilledAmounts(
+            min(seller_report.charged_minor, buyer_report.charged_minor),
+            min(seller_report.credited_minor, buyer_report.credited_minor),
+        )
+        if agreed != NOT_BILLED:
+            lines.append(StatementLine(*trade, agreed))
+        if seller_report != buyer_report:
+            discrepancies.append(StatementDiscrepancy(*trade, seller_report, buyer_report))
+    return lines, discrepancies

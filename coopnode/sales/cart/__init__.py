@@ -1,0 +1,1 @@
+"""Carts that span several sellers: price estimates and checkout."""

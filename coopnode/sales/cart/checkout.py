@@ -1,0 +1,210 @@
+"""Checkout, and access to its orders by private link.
+
+The link's access token is the only credential, and orders are stored under its hash. It is also an idempotency key:
+checking out twice with the same token orders once.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from base64 import urlsafe_b64encode
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.environment import Environment
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.cart import guest_retention
+from coopnode.sales.cart.models import StorefrontReferral
+from coopnode.sales.orders import buyer
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders import views as order_views
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+
+ACCESS_TOKEN_BYTES = 21
+MAX_SELLERS_PER_CHECKOUT = 20
+"""Each seller receives a message and reserves stock."""
+
+
+@dataclass(frozen=True, slots=True)
+class SellerOrderDraft:
+    """The items to request from one seller."""
+
+    seller: bytes
+    items: tuple[tuple[str, int], ...]
+    """(SKU, quantity)"""
+    price_limit: PriceLimit | None
+    """None if the buyer wants to review the quote first."""
+    stops: tuple[tuple[bytes, int], ...] = ()
+    """For a pickup route: (seller, grams) at each stop."""
+    referral: StorefrontReferral | None = None
+    """The referring storefront."""
+
+
+def generate_access_token(env: Environment) -> str:
+    """Return a random 28-character access token."""
+    return urlsafe_b64encode(env.random_bytes(ACCESS_TOKEN_BYTES)).decode()
+
+
+def check_out(
+    tx: Transaction,
+    context: NodeContext,
+    access_token: str,
+    drafts: Sequence[SellerOrderDraft],
+    customer: Mapping[str, Any],
+    destination: Mapping[str, Any],
+    *,
+    seat: int = buyer.GUEST_SEAT,
+) -> tuple[bool, PostCommit]:
+    """Send a quote request to every seller. The flag is False if the token was already used.
+
+    Raises InvalidInputError or NodeError, in which case nothing is sent.
+    """
+    checkout_id, mailbox = hash_access_token(access_token), MessageBox(tx, context)
+    if tx.orders.list_by_cart(checkout_id):
+        return False, PostCommit()
+    if not 0 < len(drafts) <= MAX_SELLERS_PER_CHECKOUT:
+        raise InvalidInputError(f"A basket goes to 1 to {MAX_SELLERS_PER_CHECKOUT} shops at a time.")
+    if not context.is_member or not mailbox.can_send:
+        raise NodeError("This node cannot send orders now. Any other member's can.", status=503, problem="no_orders")
+    roster = context.require_membership().roster
+    for draft in drafts:
+        if not roster.can_sell(draft.seller):
+            raise NotFoundError("There is no such member that sells now.")
+        request_fields = (
+            {**destination, "stops": [list(stop) for stop in draft.stops]} if draft.stops else dict(destination)
+        )
+        if draft.referral is not None:
+            request_fields["via"] = draft.referral.to_body()
+        buyer.request_quote(
+            mailbox,
+            draft.seller,
+            draft.items,
+            request_fields,
+            customer,
+            checkout_id,
+            seat=seat,
+            price_limit=draft.price_limit,
+        )
+    if seat == buyer.GUEST_SEAT and customer.get("email") and context.config.smtp_server:
+        order_notifications.request_email_opt_in(
+            tx, context, checkout_id, access_token, customer["email"]
+        )  # so that emails can link to the orders
+    return True, mailbox.post_commit
+
+
+def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: bool = False) -> list[OrderRow]:
+    """Return a token's orders; with *guests_only*, never the member's own. Raises NotFoundError."""
+    rows = tx.orders.list_by_cart(hash_access_token(access_token))
+    if not rows or (guests_only and rows[0].side != GUEST_SIDE):
+        raise NotFoundError(
+            "There are no orders under this link (any more). A node forgets them some time after their end."
+        )
+    return rows
+
+
+def get_checkout_order(tx: Transaction, access_token: str, thread_id: str, *, guests_only: bool = False) -> OrderRow:
+    """Return one of a token's orders by hex ID. Raises NotFoundError."""
+    for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
+        if row.thread_id.hex() == thread_id:
+            return row
+    raise NotFoundError("There is no such order in this basket.")
+
+
+def serialize_checkout_orders(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, access_token: str, *, guests_only: bool = False
+) -> list[Json]:
+    """Return the buyer's view of a token's orders, with their price limits. Raises NotFoundError."""
+    mailbox = MessageBox(tx, context)
+    orders = []
+    for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
+        order, authorization = (
+            order_operations.load_order(mailbox, row.thread_id),
+            tx.orders.get_price_limit(row.thread_id),
+        )
+        view = order_views.serialize_order(mailbox, row.thread_id, order, OrderSide.BUYER, catalog)
+        view["agreed"] = (
+            None
+            if authorization is None
+            else order_views.serialize_money(authorization.max_total_minor, authorization.currency)
+        )
+        view["waits_for_others"] = authorization is not None and buyer.is_waiting_for_stops(order, authorization)
+        orders.append(view)
+    return orders
+
+
+def submit_buyer_event(
+    tx: Transaction,
+    context: NodeContext,
+    access_token: str,
+    thread_id: str,
+    kind: OrderEventKind,
+    fields: Mapping[str, Any],
+    *,
+    guests_only: bool = False,
+) -> tuple[None, PostCommit]:
+    """Send an event as the buyer of one of a token's orders. Raises NotFoundError or InvalidInputError.
+
+    To place an order, *fields* must name the quote and total that the buyer saw, so that a newer quote is never ordered
+    unseen.
+    """
+    row = get_checkout_order(tx, access_token, thread_id, guests_only=guests_only)
+    if kind not in order_operations.MANUAL_EVENTS:
+        raise InvalidInputError("This is nothing to say in an order.")
+    mailbox = MessageBox(tx, context)
+    if kind is OrderEventKind.PLACE_ORDER:
+        fields = {**fields, "quote": _parse_quote_id(fields.get("quote"))}
+        placement = order_operations.load_order(mailbox, row.thread_id).placement
+        if placement is not None and placement["quote"] == fields["quote"]:  # double submission
+            return None, mailbox.post_commit
+    order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, kind, fields)
+    return None, mailbox.post_commit
+
+
+def erase_guest_data(
+    tx: Transaction, context: NodeContext, access_token: str, erasure_request: str
+) -> tuple[None, PostCommit]:
+    """Erase a guest's data and invalidate the token.
+
+    Unaccepted orders are cancelled; sellers of accepted ones receive *erasure_request*. Pending messages are still
+    delivered, without name and address.
+    """
+    mailbox = MessageBox(tx, context)
+    for row in list_checkout_orders(tx, access_token):
+        if row.side != GUEST_SIDE:
+            raise InvalidInputError("These are orders of a member: it keeps them itself.")
+        if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
+            order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
+        elif row.status not in (OrderStatus.REJECTED, OrderStatus.CANCELLED):
+            order_operations.send_order_event(
+                mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.COMMENT, {"text": erasure_request}
+            )
+        tx.orders.delete_price_limit(row.thread_id)
+        tx.orders.revoke_guest_access(row.thread_id)
+        tx.notifications.delete_for_order(row.thread_id, GUEST_SIDE)
+        if not guest_retention.is_own_sale(tx, row.thread_id):
+            tx.messages.erase_private_parts(row.thread_id)
+    tx.notifications.delete_orphaned_tokens()
+    return None, mailbox.post_commit
+
+
+def hash_access_token(access_token: str) -> bytes:
+    """Return the checkout ID for an access token."""
+    return hashlib.sha256(access_token.encode(errors="replace")).digest()
+
+
+def _parse_quote_id(text: object) -> bytes:
+    try:
+        return bytes.fromhex(str(text))
+    except ValueError:
+        return b""

@@ -1,0 +1,181 @@
+"""Estimate a cart's cost from the sellers' published records, without network requests.
+
+It uses the same pricing code as the seller's node, so it matches the quote unless prices or stock change in between.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.orders import quotes, reservations
+from coopnode.sales.orders.views import serialize_money
+from coopnode.storage import Transaction
+
+RecordBody = Mapping[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class EstimateLine:
+    """One cart item and its availability."""
+
+    item: CartItem
+    listing: RecordBody | None
+    """None if the listing is not known on this node."""
+    quoted: RecordBody | None
+    """The expected quote line; None if the item cannot be ordered."""
+    unavailable_reason: str = ""
+    """Why the line differs from the request; one of the quote's reason codes."""
+
+
+@dataclass(frozen=True, slots=True)
+class SellerEstimate:
+    """One seller's items in one currency, which become a separate order."""
+
+    seller: bytes
+    currency: str
+    lines: tuple[EstimateLine, ...]
+    shipping_methods: tuple[RecordBody, ...]
+    """Cheapest first, pickup last."""
+    method_index: int = 0
+    """Index of the selected shipping method."""
+    offers_shipping: bool = False
+    """Whether the seller ships at all, even if not to this destination or for this amount."""
+    collector_id: bytes | None = None
+    """The member that collects and delivers the goods on a pickup route."""
+
+    @property
+    def can_be_ordered(self) -> bool:
+        """Whether any item can be ordered."""
+        return any(line.quoted is not None for line in self.lines)
+
+    def compute_total(self, method_index: int) -> OrderTotal:
+        """Return the total with the given shipping method."""
+        lines = [(line.quoted, line.quoted["packs"]) for line in self.lines if line.quoted is not None]
+        return compute_total(lines, self.shipping_methods[method_index] if self.shipping_methods else None)
+
+    @property
+    def total(self) -> OrderTotal:
+        """The total with the selected shipping method."""
+        return self.compute_total(self.method_index)
+
+
+def estimate_cart(
+    tx: Transaction, context: NodeContext, cart: ShoppingCart, destination: RecordBody, *, for_member: bool = False
+) -> tuple[SellerEstimate, ...]:
+    """Return per-seller estimates in cart order. *destination* may hold `country` and `place`.
+
+    With *for_member*, this node's member is the buyer and member discounts apply.
+    """
+    estimates: list[SellerEstimate] = []
+    for seller in dict.fromkeys(item.seller for item in cart.items):
+        items = [item for item in cart.items if item.seller == seller]
+        terms = SellerTerms(tx, context, seller)
+        buyer = terms.get_discount_buyer(context.member_id) if for_member else None
+        estimates += _estimate_seller(
+            tx, context, terms, items, destination, cart.shipping_methods.get(seller, ""), buyer
+        )
+    return tuple(estimates)
+
+
+def sum_by_currency(estimates: Iterable[SellerEstimate]) -> dict[str, int]:
+    """Return grand totals in minor units by currency."""
+    totals: Counter[str] = Counter()
+    for estimate in estimates:
+        if estimate.can_be_ordered:
+            totals[estimate.currency] += estimate.total.total_minor
+    return dict(totals)
+
+
+def serialize_estimate(estimate: SellerEstimate, catalog: CatalogReader) -> Json:
+    return {
+        "member": estimate.seller.hex(),
+        "member_name": catalog.get_member_name(estimate.seller),
+        "currency": estimate.currency,
+        # The seller's listings are not replicated here, so prices require a quote.
+        "asks_first": catalog.is_remote(estimate.seller) and any(row.listing is None for row in estimate.lines),
+        "lines": [_serialize_line(row, estimate.currency) for row in estimate.lines],
+        "delivery": [
+            {
+                **{name: method[name] for name in ("name", "way", "days", "where") if name in method},
+                "fee": serialize_money(method["fee_minor"], estimate.currency),
+                "total": serialize_money(estimate.compute_total(index).total_minor, estimate.currency),
+            }
+            for index, method in enumerate(estimate.shipping_methods)
+        ],
+        "way": estimate.method_index,
+        "sends": estimate.offers_shipping,
+        "fetched_by": None if estimate.collector_id is None else estimate.collector_id.hex(),
+        "total": serialize_money(estimate.total.total_minor, estimate.currency) if estimate.can_be_ordered else None,
+        "tax": serialize_money(estimate.total.tax_minor, estimate.currency) if estimate.can_be_ordered else None,
+    }
+
+
+def _serialize_line(row: EstimateLine, currency: str) -> Json:
+    line, item, listing = row.quoted or {}, row.item, row.listing or {}
+    return {
+        "sku": item.sku,
+        "title": listing.get("title", item.sku),
+        "unit": listing.get("unit", "") if "pack_milli" not in listing else "",
+        "wanted": item.quantity,
+        "packs": line.get("packs", 0),
+        "lacks": row.unavailable_reason,
+        "each": serialize_money(line["each_minor"], currency) if line else None,
+        "amount": serialize_money(line["each_minor"] * line["packs"], currency) if line else None,
+        "tax_included": line.get("tax_included", True),
+        "why": list(line.get("why", ())),
+    }
+
+
+def _estimate_seller(
+    tx: Transaction,
+    context: NodeContext,
+    seller_terms: SellerTerms,
+    items: Sequence[CartItem],
+    destination: RecordBody,
+    method_name: str,
+    buyer: DiscountBuyer | None,
+) -> Iterable[SellerEstimate]:
+    seller = seller_terms.member_id
+    can_sell = context.require_membership().roster.can_sell(seller)
+    listings = {item.sku: seller_terms.get_listing(item.sku) if can_sell else None for item in items}
+    # An order has one currency. Items without a price go with the first.
+    currencies = list(
+        dict.fromkeys(listing["currency"] for listing in listings.values() if listing and "price_minor" in listing)
+    )
+    shipping_terms = seller_terms.list_shipping_methods()
+    for currency in currencies or [""]:
+        currency_items = [item for item in items if _get_currency(listings[item.sku], currencies) == currency]
+        requested = [[item.sku, item.quantity] for item in currency_items if listings[item.sku] is not None]
+        quoted = quotes.compute_quote(
+            seller_terms,
+            {"items": requested, **destination},
+            lambda sku: reservations.get_available_quantity(tx, context, seller_terms, sku, b""),
+            buyer,
+        )
+        lines, unavailable = {line["sku"]: line for line in quoted.lines}, dict(quoted.unavailable)
+        unavailable |= {item.sku: quotes.UNKNOWN_SKU for item in currency_items if listings[item.sku] is None}
+        rows = [
+            EstimateLine(item, listings[item.sku], lines.get(item.sku), unavailable.get(item.sku, ""))
+            for item in currency_items
+        ]
+        number = next(
+            (number for number, method in enumerate(quoted.shipping_methods) if method["name"] == method_name), 0
+        )
+        offers_shipping = any(shipping.currency == currency for shipping in shipping_terms)
+        yield SellerEstimate(seller, currency, tuple(rows), quoted.shipping_methods, number, offers_shipping)
+
+
+def _get_currency(listing: RecordBody | None, currencies: Sequence[str]) -> str:
+    if listing is not None and "price_minor" in listing:
+        return str(listing["currency"])
+    return currencies[0] if currencies else ""

@@ -1,0 +1,35 @@
+"""Delete guests' order data after the retention period.
+
+If the seller is this node's own member, the seller's record is kept, as the law requires.
+"""
+
+from __future__ import annotations
+
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import GUEST_SIDE
+
+DAY_MS = 24 * 3600 * 1000
+INACTIVE_DAYS = 180
+"""An order with no activity for this long counts as ended, since few buyers confirm receipt."""
+
+
+def purge_expired_guests(mailbox: MessageBox) -> None:
+    """Delete guest orders that are past the configured retention period."""
+    now_ms, days = mailbox.context.env.now_ms(), mailbox.context.config.guest_days
+    ended_ms, inactive_ms = now_ms - days * DAY_MS, now_ms - max(days, INACTIVE_DAYS) * DAY_MS
+    expired = mailbox.tx.orders.list_expired_guest_orders(ended_ms, inactive_ms)
+    for thread_id in expired:
+        mailbox.tx.orders.delete_price_limit(thread_id)
+        mailbox.tx.orders.delete_guest_order(thread_id)
+        mailbox.tx.notifications.delete_for_order(thread_id, GUEST_SIDE)
+        if not is_own_sale(mailbox.tx, thread_id):
+            mailbox.tx.messages.delete_thread(thread_id)
+    if expired:
+        mailbox.tx.notifications.delete_orphaned_tokens()
+
+
+def is_own_sale(tx: Transaction, thread_id: bytes) -> bool:
+    """Return whether this node's member is the seller."""
+    return tx.orders.get(thread_id, OrderSide.SELLER) is not None

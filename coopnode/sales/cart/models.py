@@ -1,0 +1,186 @@
+"""The multi-seller cart and its cookie encoding.
+
+The cart lives only in the buyer's browser until checkout, so it needs no login and uses no server storage.
+"""
+
+from __future__ import annotations
+
+import json
+import zlib
+from base64 import urlsafe_b64decode, urlsafe_b64encode
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.catalog import records
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_KEY_BYTES, MAX_NAME_BYTES
+
+MAX_CART_ITEMS = 100
+MAX_ITEM_QUANTITY = 100_000
+"""Larger orders should be arranged with the seller."""
+MAX_COOKIE_CHARS = 3_900
+"""Browsers limit a cookie to 4,096 bytes, including its name."""
+_MAX_DECOMPRESSED_BYTES = 50_000
+_MAX_LOCATION_CHARS = 100
+
+
+@dataclass(frozen=True, slots=True)
+class CartItem:
+    """A quantity of one seller's listing."""
+
+    seller: bytes
+    sku: str
+    quantity: int
+
+    @property
+    def key(self) -> tuple[bytes, str]:
+        """The (seller, SKU) pair that identifies the listing."""
+        return self.seller, self.sku
+
+
+@dataclass(frozen=True, slots=True)
+class StorefrontReferral:
+    """The storefront through which a buyer found a product."""
+
+    member_id: bytes
+    storefront: str
+    """The storefront's record key."""
+
+    def __str__(self) -> str:
+        """Format the referral for URLs and forms."""
+        return f"{self.member_id.hex()}:{self.storefront}"
+
+    def to_body(self) -> dict[str, Any]:
+        """Encode the referral for an order event."""
+        return {"member": self.member_id, "storefront": self.storefront}
+
+
+def parse_referral(text: str) -> StorefrontReferral | None:
+    """Parse the output of `str`. Returns None if it is invalid, since a broken link must not block a sale."""
+    member, _, storefront = text.partition(":")
+    try:
+        referral = StorefrontReferral(bytes.fromhex(member), storefront)
+    except ValueError:
+        return None
+    is_valid = (
+        len(referral.member_id) == MEMBER_ID_BYTES and 0 < len(storefront.encode(errors="replace")) <= MAX_KEY_BYTES
+    )
+    return referral if is_valid and storefront.isprintable() else None
+
+
+@dataclass(frozen=True, slots=True)
+class ShoppingCart:
+    """Items and delivery preferences. Each listing appears at most once."""
+
+    items: tuple[CartItem, ...] = ()
+    shipping_methods: Mapping[bytes, str] = field(default_factory=dict)
+    """The selected shipping method's name, by seller."""
+    country: str = ""
+    near: str = ""
+    """The destination as entered: a city or coordinates."""
+    consolidate: bool = False
+    """Whether to use a consolidated delivery if it is cheaper."""
+    referrals: Mapping[bytes, StorefrontReferral] = field(default_factory=dict)
+    """The most recent referring storefront, by seller."""
+
+    def add_items(
+        self,
+        items: Iterable[CartItem],
+        shipping_methods: Mapping[bytes, str] | None = None,
+        referrer: StorefrontReferral | None = None,
+    ) -> ShoppingCart:
+        """Return a cart with the items added. Raises InvalidInputError if it is full or an item is invalid."""
+        items = tuple(items)
+        merged = {item.key: item for item in self.items}
+        for item in items:
+            existing = merged.get(item.key)
+            merged[item.key] = item if existing is None else replace(item, quantity=item.quantity + existing.quantity)
+        referrals = {} if referrer is None else {item.seller: referrer for item in items}
+        return replace(
+            self,
+            items=tuple(map(_validate_item, _check_item_count(merged.values()))),
+            shipping_methods={**self.shipping_methods, **(shipping_methods or {})},
+            referrals={**self.referrals, **referrals},
+        )
+
+    def with_items(self, items: Iterable[CartItem]) -> ShoppingCart:
+        """Return a cart with exactly these items, dropping those with quantity 0. Raises InvalidInputError."""
+        return replace(self, items=tuple(_validate_item(item) for item in _check_item_count(items) if item.quantity))
+
+    def remove_items(self, keys: Iterable[tuple[bytes, str]]) -> ShoppingCart:
+        """Return a cart without the given listings."""
+        removed = set(keys)
+        return replace(self, items=tuple(item for item in self.items if item.key not in removed))
+
+
+def encode_cart(cart: ShoppingCart) -> str:
+    """Encode a cart as base64url. Raises InvalidInputError if it does not fit in a cookie."""
+    items_by_seller: dict[str, list[list[object]]] = {}
+    for item in cart.items:
+        items_by_seller.setdefault(item.seller.hex(), []).append([item.sku, item.quantity])
+    shipping_methods = {
+        seller.hex(): method for seller, method in cart.shipping_methods.items() if seller.hex() in items_by_seller
+    }
+    referrals = {
+        seller.hex(): str(referral) for seller, referral in cart.referrals.items() if seller.hex() in items_by_seller
+    }
+    payload = json.dumps(
+        [items_by_seller, shipping_methods, cart.country, cart.near, cart.consolidate, referrals],
+        ensure_ascii=False,
+        separators=(",", ":"),
+    )
+    text = urlsafe_b64encode(zlib.compress(payload.encode(), 9)).rstrip(b"=").decode()
+    if len(text) > MAX_COOKIE_CHARS:
+        raise _cart_full_error()
+    return text
+
+
+def decode_cart(text: str) -> ShoppingCart:
+    """Decode a cart. Corrupt or incompatible input gives an empty cart."""
+    try:
+        data = urlsafe_b64decode(text.encode("ascii") + b"=" * (-len(text) % 4))
+        items_by_seller, shipping_methods, country, near, consolidate, raw_referrals = json.loads(
+            zlib.decompressobj().decompress(data, _MAX_DECOMPRESSED_BYTES)
+        )
+        items = [
+            CartItem(bytes.fromhex(seller), sku, quantity)
+            for seller, rows in items_by_seller.items()
+            for sku, quantity in rows
+        ]
+        methods = {bytes.fromhex(seller): str(method)[:MAX_NAME_BYTES] for seller, method in shipping_methods.items()}
+        referrals = {
+            bytes.fromhex(seller): referral
+            for seller, text in raw_referrals.items()
+            if (referral := parse_referral(text)) is not None
+        }
+        return ShoppingCart(
+            (), methods, str(country)[:2], str(near)[:_MAX_LOCATION_CHARS], consolidate is True, referrals
+        ).with_items(items)
+    except (ValueError, TypeError, AttributeError, zlib.error, RecursionError, InvalidInputError):
+        return ShoppingCart()
+
+
+def _check_item_count(items: Iterable[CartItem]) -> list[CartItem]:
+    result = list(items)
+    if len(result) > MAX_CART_ITEMS:
+        raise _cart_full_error()
+    return result
+
+
+def _validate_item(item: CartItem) -> CartItem:
+    try:
+        records.check_sku(item.sku)
+    except (ProtocolError, AttributeError, TypeError):
+        raise InvalidInputError("There is no such article.") from None
+    if len(item.seller) != MEMBER_ID_BYTES:
+        raise InvalidInputError("There is no such article.")
+    if type(item.quantity) is not int or not 0 < item.quantity <= MAX_ITEM_QUANTITY:
+        raise InvalidInputError(f"Of one article you can order 1 to {MAX_ITEM_QUANTITY}.")
+    return item
+
+
+def _cart_full_error() -> InvalidInputError:
+    return InvalidInputError("The basket is full. Order what is in it, then go on.", problem="basket_full")

@@ -1,0 +1,132 @@
+"""Read a seller's listings, stock and terms for pricing.
+
+Quotes and cart estimates both use this, so they agree whenever both nodes have the same records.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cached_property
+from typing import Any
+
+from coopnode.catalog import shipping_terms
+from coopnode.catalog.shipping_terms import ShippingTerms
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.protocol.catalog import discounts, records
+from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES, DiscountBuyer
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_KEY, STOCK
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_MEMBERS, STREAM_PUBLIC
+from coopnode.protocol.orders import commissions
+from coopnode.protocol.orders.commissions import LICENSE, StorefrontOperator
+from coopnode.storage import Transaction
+
+
+class SellerTerms:
+    """One seller's records in a snapshot. Our own include unpublished changes."""
+
+    def __init__(self, tx: Transaction, context: NodeContext, member_id: bytes) -> None:
+        self._tx = tx
+        self._context = context
+        self.member_id = member_id
+        self.is_own = member_id == context.member_id
+        self.now_ms = context.env.now_ms()
+        self._curators: dict[bytes, StorefrontOperator] = {}
+
+    def get_listing(self, sku: str) -> dict[str, Any] | None:
+        """Return a listing record, or None."""
+        try:
+            return self._read_record(LISTING, records.make_listing_key(sku))
+        except ProtocolError:  # not a valid SKU
+            return None
+
+    def get_stock(self, sku: str) -> dict[str, Any]:
+        """Return the stock record for the default location, or {}."""
+        return self._read_record(STOCK, records.make_stock_key(sku)) or {}
+
+    def get_profile(self) -> dict[str, Any]:
+        """Return the seller's profile, or {}."""
+        return self._read_record(PROFILE, PROFILE_KEY) or {}
+
+    def list_shipping_methods(self) -> tuple[ShippingTerms, ...]:
+        """Return the seller's shipping methods."""
+        if not self.is_own:
+            return shipping_terms.list_shipping_terms(self._tx, self.member_id)
+        policies = own_records.get_own_records(self._tx, self._context, POLICY)
+        parsed = (
+            shipping_terms.parse_shipping_terms(key, records.decode_record(POLICY, key, value))
+            for key, value in policies.items()
+        )
+        return tuple(method for method in parsed if method is not None)
+
+    def list_discounts(self) -> list[dict[str, Any]]:
+        """Return the seller's member discounts."""
+        if self.is_own:
+            rows = own_records.get_own_records(self._tx, self._context, DISCOUNT)
+        else:
+            rows = dict(self._tx.catalogs.iter_records(StreamId(self.member_id, STREAM_MEMBERS), DISCOUNT))
+        limited = sorted(rows.items())[:MAX_DISCOUNT_RULES]
+        return [value for key, row in limited if (value := _parse_record(DISCOUNT, key, row)) is not None]
+
+    def get_commission_bp(self, curator: bytes, sku: str, listing: Mapping[str, Any]) -> int | None:
+        """Return a storefront's commission rate for a listing, or None if it has no license."""
+        if curator == self.member_id:
+            return 0
+        if not self._context.require_membership().roster.can_sell(curator):
+            return None
+        return commissions.get_commission_bp(self._licenses, self._get_curator(curator), sku, listing, self.now_ms)
+
+    def list_licenses_for(self, curator: bytes) -> list[dict[str, Any]]:
+        """Return this seller's unexpired licenses that cover a member."""
+        return [
+            record
+            for record in self._licenses
+            if curator in record.get("members", (curator,)) and self.now_ms <= record.get("until_ms", self.now_ms)
+        ]
+
+    @cached_property
+    def _licenses(self) -> list[dict[str, Any]]:
+        if self.is_own:
+            rows = own_records.get_own_records(self._tx, self._context, POLICY)
+        else:
+            rows = dict(self._tx.catalogs.iter_records(StreamId(self.member_id, STREAM_PUBLIC), POLICY))
+        parsed = (_parse_record(POLICY, key, row) for key, row in rows.items())
+        return [record for record in parsed if record is not None and record["kind"] == LICENSE]
+
+    def _get_curator(self, member_id: bytes) -> StorefrontOperator:
+        if member_id not in self._curators:
+            profile = SellerTerms(self._tx, self._context, member_id).get_profile()
+            self._curators[member_id] = StorefrontOperator(member_id, profile.get("country", ""))
+        return self._curators[member_id]
+
+    def get_discount_buyer(self, member_id: bytes) -> DiscountBuyer | None:
+        """Return a member as a buyer for discount rules; None for the seller itself or a non-member."""
+        roster, now_ms = self._context.require_membership().roster, self.now_ms
+        if member_id == self.member_id or not roster.is_member(member_id):
+            return None
+        reciprocal_bp = discounts.get_storewide_discount_bp(
+            SellerTerms(self._tx, self._context, member_id).list_discounts(),
+            self.member_id,
+            lambda criterion: roster.meets_criterion(self.member_id, criterion, now_ms),
+            now_ms,
+        )
+        return DiscountBuyer(
+            member_id, lambda criterion: roster.meets_criterion(member_id, criterion, now_ms), reciprocal_bp
+        )
+
+    def _read_record(self, collection: str, key: bytes) -> dict[str, Any] | None:
+        if self.is_own:
+            value = own_records.get_own_record(self._tx, self._context, collection, key)
+        else:
+            value = self._tx.catalogs.get(StreamId(self.member_id, STREAM_PUBLIC), collection, key)
+        return None if value is None else _parse_record(collection, key, value)
+
+
+def _parse_record(collection: str, key: bytes, value: bytes) -> dict[str, Any] | None:
+    """Parse a record; None if it is invalid."""
+    try:
+        return records.decode_record(collection, key, value)
+    except ProtocolError:
+        return None

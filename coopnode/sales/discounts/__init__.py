@@ -1,0 +1,1 @@
+"""Discounts that a seller grants to other members."""

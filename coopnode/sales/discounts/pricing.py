@@ -1,0 +1,80 @@
+"""Apply member discounts to the listings shown to this node's logged-in member.
+
+Guests, API clients and other nodes always see published prices: a CatalogReader applies member prices only if it was
+created with them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import pairwise
+
+from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.protocol.catalog import discounts
+from coopnode.protocol.catalog.discounts import DiscountBuyer, DiscountedPrice, DiscountRule
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.storage import Transaction
+
+
+class MemberPrices:
+    """Applies member discounts, loading each seller's rules once per snapshot."""
+
+    def __init__(self, tx: Transaction, context: NodeContext) -> None:
+        self._tx = tx
+        self._context = context
+        self._now_ms = context.env.now_ms()
+        self._cache: dict[str, tuple[Sequence[DiscountRule], DiscountBuyer | None]] = {}
+
+    def __call__(self, listing: Json) -> Json:
+        """Return the listing with the member's price and tiers, or unchanged if no discount applies.
+
+        If the base price is discounted, `list_price` is the public price and `why` names the discount.
+        """
+        list_price = listing["price"]
+        if list_price is None:
+            return listing
+        rules, buyer = self._get_rules(listing["member"])
+        if not rules or buyer is None:
+            return listing
+        record = {**listing, "price_minor": list_price["minor"], "currency": list_price["currency"]}
+        tier_starts = {
+            1,
+            *(quantity for quantity, _ in listing.get("price_steps", ())),
+            *(rule.get("from_packs", 1) for rule in rules),
+        }
+        prices = [
+            (quantity, discounts.calculate_price(rules, buyer, listing["sku"], record, quantity, self._now_ms))
+            for quantity in sorted(tier_starts)
+        ]
+        if not any(price.rule_name for _, price in prices):
+            return listing
+        base_price = prices[0][1]
+        discounted = listing | {
+            "price": _serialize_price(base_price.unit_price_minor, list_price["currency"]),
+            "price_steps": _build_price_tiers(prices),
+        }
+        return (
+            discounted | {"list_price": list_price, "why": base_price.rule_name} if base_price.rule_name else discounted
+        )
+
+    def _get_rules(self, member: str) -> tuple[Sequence[DiscountRule], DiscountBuyer | None]:
+        if member not in self._cache:
+            terms = SellerTerms(self._tx, self._context, bytes.fromhex(member))
+            rules = [] if terms.is_own else terms.list_discounts()
+            self._cache[member] = rules, terms.get_discount_buyer(self._context.member_id) if rules else None
+        return self._cache[member]
+
+
+def _build_price_tiers(prices: Sequence[tuple[int, DiscountedPrice]]) -> list[list[int]]:
+    """Return [minimum quantity, unit price] for each point where the price changes."""
+    tiers = []
+    for (_, previous), (quantity, price) in pairwise(prices):
+        if price.unit_price_minor != previous.unit_price_minor:
+            tiers.append([quantity, price.unit_price_minor])
+    return tiers
+
+
+def _serialize_price(amount_minor: int, currency: str) -> Json:
+    return {"minor": amount_minor, "currency": currency, "text": format_minor(amount_minor, currency)}

@@ -1,0 +1,1 @@
+"""Group buys: several members combine their demand into one order."""

@@ -1,0 +1,280 @@
+"""RPC operations for group buys, shared by the CLI and the admin pages."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from coopnode.catalog import member_names, publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError, truncate_input
+from coopnode.common.money import parse_price
+from coopnode.common.schemas import Json
+from coopnode.common.text import slugify
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import RpcOperation, operation
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
+from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
+from coopnode.protocol.orders.models import compute_quote_total
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.group_buys import participation, queries, service
+from coopnode.sales.group_buys.queries import GroupBuyEntry
+from coopnode.sales.orders import labels as order_labels
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders import seller
+from coopnode.sales.orders.quotes import compute_quote
+from coopnode.sales.orders.views import serialize_money
+from coopnode.storage import Transaction
+
+DAY_MS = 24 * 3600 * 1000
+MAX_OPEN_DAYS = 180
+_CONTACT_FIELDS = ("name", "phone")
+"""The contact details that the organizer needs for pickup."""
+
+
+@operation("pool.open")
+def open_group_buy(
+    tx: Transaction,
+    context: NodeContext,
+    *,
+    member: str,
+    sku: str,
+    title: str = "",
+    days: int = 14,
+    least: int = 1,
+    pieces: int = 1,
+    most: int = 0,
+    own: int = 0,
+    spare: int = 0,
+    price_each: str = "",
+    may_leave: bool = False,
+    where: str = "",
+    text: str = "",
+) -> tuple[Json, PostCommit]:
+    """Open a group buy for another member's listing. The parameters match the group buy record.
+
+    *price_each* is the maximum price per piece including shipping; "" uses the current price.
+    """
+    context.require_member()
+    mailbox, catalog, roster = MessageBox(tx, context), CatalogReader(tx, context), context.require_membership().roster
+    supplier = member_names.resolve_member(
+        member,
+        [(member_id, catalog.get_member_name(member_id)) for member_id in roster.current],
+        "coopnode coop roster",
+    )
+    if supplier == context.member_id:
+        raise InvalidInputError("These are your own goods. Give them a price for many packs instead.")
+    listing = SellerTerms(tx, context, supplier).get_listing(sku) if roster.can_sell(supplier) else None
+    if listing is None or "price_minor" not in listing:
+        raise NotFoundError(f"This member has no article '{truncate_input(sku)}' with a price.")
+    if not 1 <= days <= MAX_OPEN_DAYS:
+        raise InvalidInputError(f"A pool is open for 1 to {MAX_OPEN_DAYS} days.")
+    if min(least, pieces) < 1 or min(most, own, spare) < 0 or max(least * pieces, most, own, spare) > _MAX_PIECES:
+        raise InvalidInputError(f"A pool has 1 to {_MAX_PIECES} pieces.")
+    least = max(least, listing.get("minimum", 1))
+    if most and most < least * pieces - spare:
+        raise InvalidInputError("It would be full before there is enough to buy.")
+    destination, customer = service.get_own_delivery_details(mailbox)
+    if "address" not in customer:
+        raise InvalidInputError("Say first where the goods shall go: put your address into the profile of your shop.")
+    name = " ".join((title or listing["title"]).split())
+    group_buy = GroupBuy(
+        name,
+        supplier,
+        sku,
+        listing["currency"],
+        _get_max_unit_price(tx, context, supplier, sku, least, destination, pieces, price_each),
+        least,
+        context.env.now_ms() + days * DAY_MS,
+        GroupBuyStatus.OPEN,
+        own,
+        pieces=pieces,
+        most=most,
+        own=own,
+        spare=spare,
+        may_leave=may_leave,
+        where=where.strip() or customer["address"],
+        text=text.strip(),
+    )
+    key = slugify(name, context.env.random_bytes(2).hex())
+    queries.publish_group_buy(mailbox, key, group_buy)
+    return _serialize_group_buy(
+        tx, context, GroupBuyEntry(context.member_id, key, group_buy), catalog
+    ) | publication_status.get_publication_status(tx, context), mailbox.post_commit
+
+
+@operation("pool.list", reads=True)
+def list_group_buys(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+    """List all members' group buys: open ones first, by closing time."""
+    catalog = CatalogReader(tx, context)
+    entries = sorted(
+        queries.list_known_group_buys(tx, context),
+        key=lambda entry: (
+            _STATE_ORDER.index(entry.group_buy.state),
+            entry.group_buy.closes_ms,
+            entry.organizer,
+            entry.key,
+        ),
+    )
+    return {"pools": [_serialize_group_buy(tx, context, entry, catalog) for entry in entries]}, PostCommit()
+
+
+@operation("pool.show", reads=True)
+def show_group_buy(tx: Transaction, context: NodeContext, *, pool: str) -> tuple[Json, PostCommit]:
+    """Return a group buy by key or key prefix. The organizer also sees the participants."""
+    catalog, entry = CatalogReader(tx, context), find_group_buy(tx, context, pool)
+    result = _serialize_group_buy(tx, context, entry, catalog)
+    if entry.organizer == context.member_id:
+        mailbox = MessageBox(tx, context)
+        result["shares"] = [
+            {
+                "thread": row.thread_id.hex(),
+                "member": row.member_id.hex(),
+                "member_name": catalog.get_member_name(row.member_id),
+                "pieces": service.get_share_pieces(order_operations.load_order(mailbox, row.thread_id)),
+                "status": row.status,
+                "total": serialize_money(row.total_minor, row.currency),
+            }
+            for row in tx.orders.list_group_buy_shares(entry.checkout_id)
+        ]
+    return result, PostCommit()
+
+
+@operation("pool.join")
+def join_group_buy(tx: Transaction, context: NodeContext, *, pool: str, pieces: int) -> tuple[Json, PostCommit]:
+    """Commit to a share of another member's group buy, up to its maximum unit price."""
+    context.require_member()
+    mailbox, entry = MessageBox(tx, context), find_group_buy(tx, context, pool)
+    _, customer = service.get_own_delivery_details(mailbox)
+    participation.request_share(
+        mailbox, entry, pieces, {name: customer[name] for name in _CONTACT_FIELDS if name in customer}
+    )
+    return _serialize_group_buy(tx, context, entry, CatalogReader(tx, context)), mailbox.post_commit
+
+
+@operation("pool.leave")
+def leave_group_buy(tx: Transaction, context: NodeContext, *, pool: str) -> tuple[Json, PostCommit]:
+    """Withdraw this member's share, if the group buy allows it."""
+    mailbox, entry = MessageBox(tx, context), find_group_buy(tx, context, pool, include_inactive=True)
+    share = participation.find_own_share(tx, entry)
+    if share is None or entry.organizer == context.member_id:
+        raise NotFoundError("You have no share in this pool.")
+    order_operations.send_order_event(mailbox, share.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
+    return _serialize_group_buy(tx, context, entry, CatalogReader(tx, context)), mailbox.post_commit
+
+
+@operation("pool.close")
+def close_group_buy(tx: Transaction, context: NodeContext, *, pool: str, off: bool = False) -> tuple[Json, PostCommit]:
+    """Close an own group buy early and order, or with *off*, cancel it before it is bought."""
+    mailbox, entry = MessageBox(tx, context), find_group_buy(tx, context, pool)
+    if entry.organizer != context.member_id:
+        raise InvalidInputError("Only the organiser can close a pool.")
+    seller.require_synced(context)
+    if off and entry.group_buy.state in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):
+        service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "off")
+    elif not off and entry.group_buy.state is GroupBuyStatus.OPEN:
+        if entry.group_buy.missing_pieces:  # closing would cancel it, which is not what the user asked for
+            raise InvalidInputError(
+                f"Too few have joined so far. Pieces that are still missing: {entry.group_buy.missing_pieces}."
+            )
+        service.close_and_purchase(mailbox, entry.key, entry.group_buy)
+    else:
+        raise InvalidInputError("This pool has been closed.")
+    updated = queries.get_own_group_buy(tx, context, entry.key) or entry.group_buy
+    return _serialize_group_buy(
+        tx, context, GroupBuyEntry(entry.organizer, entry.key, updated), CatalogReader(tx, context)
+    ), mailbox.post_commit
+
+
+def find_group_buy(
+    tx: Transaction, context: NodeContext, text: str, *, include_inactive: bool = False
+) -> GroupBuyEntry:
+    """Find a group buy by key or key prefix. Raises NotFoundError or InvalidInputError."""
+    needle, entries = (
+        text.strip().casefold(),
+        queries.list_known_group_buys(tx, context, include_inactive=include_inactive),
+    )
+    matches = [entry for entry in entries if entry.key == needle] or [
+        entry for entry in entries if needle and entry.key.startswith(needle)
+    ]
+    if not matches:
+        raise NotFoundError(f"There is no pool '{truncate_input(text)}'. `coopnode pool list` shows all.")
+    if len(matches) > 1:
+        raise InvalidInputError(f"Several pools begin with '{truncate_input(text)}': write more of the name.")
+    return matches[0]
+
+
+_MAX_PIECES = service.MAX_GROUP_BUY_PIECES
+_STATE_ORDER = tuple(GroupBuyStatus)
+
+
+def _get_max_unit_price(
+    tx: Transaction,
+    context: NodeContext,
+    supplier: bytes,
+    sku: str,
+    quantity: int,
+    destination: Json,
+    pieces: int,
+    price_each: str,
+) -> int:
+    """Return the maximum price per piece: as entered, or the price at the minimum quantity."""
+    terms = SellerTerms(tx, context, supplier)
+    draft = compute_quote(
+        terms, {"items": [[sku, quantity]], **destination}, lambda _: None, terms.get_discount_buyer(context.member_id)
+    )
+    if price_each.strip():
+        try:
+            return parse_price(price_each, draft.currency)
+        except ParseError as error:
+            raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+    quote_body: dict[str, Any] = {"lines": draft.lines, "delivery": draft.shipping_methods}
+    method_index = min(
+        range(len(draft.shipping_methods)),
+        key=lambda index: draft.shipping_methods[index]["way"] == ShippingKind.PICKUP,
+    )
+    return -(-compute_quote_total(quote_body, method_index).total_minor // (quantity * pieces))
+
+
+def _serialize_group_buy(tx: Transaction, context: NodeContext, entry: GroupBuyEntry, catalog: CatalogReader) -> Json:
+    group_buy, share = entry.group_buy, None
+    if entry.organizer != context.member_id:
+        share = participation.find_own_share(tx, entry)
+    return {
+        "pool": entry.key,
+        "title": group_buy.title,
+        "organiser": entry.organizer.hex(),
+        "organiser_name": catalog.get_member_name(entry.organizer),
+        "is_mine": entry.organizer == context.member_id,
+        "owner": group_buy.owner.hex(),
+        "owner_name": catalog.get_member_name(group_buy.owner),
+        "sku": group_buy.sku,
+        "state": group_buy.state.value,
+        "why": group_buy.why,
+        "said": order_labels.describe_group_buy(group_buy, catalog.get_member_name(group_buy.owner)),
+        "taken": group_buy.taken,
+        "missing": group_buy.missing_pieces,
+        "pieces": group_buy.pieces,
+        "least_packs": group_buy.least_packs,
+        "most": group_buy.most or None,
+        "members": len(group_buy.shares),
+        "most_each": serialize_money(group_buy.most_minor, group_buy.currency),
+        "closes_ms": group_buy.closes_ms,
+        "may_leave": group_buy.may_leave,
+        "where": group_buy.where,
+        "text": group_buy.text,
+        "share": None
+        if share is None
+        else {
+            "order": share.thread_id.hex(),
+            "pieces": service.get_share_pieces(order_operations.load_order(MessageBox(tx, context), share.thread_id)),
+            "status": share.status,
+            "is_in": queries.derive_share_mark(share.thread_id) in group_buy.shares,
+            "total": serialize_money(share.total_minor, share.currency),
+        },
+    }
+
+
+OPERATIONS: tuple[RpcOperation, ...] = ()

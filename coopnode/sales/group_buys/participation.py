@@ -1,0 +1,78 @@
+"""Joining and leaving another member's group buy.
+
+A participant agrees once to a maximum unit price. Its node then orders automatically when the organizer has the goods,
+so the organizer can rely on the share.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders.group_buys import GROUP_BUY, GroupBuyStatus
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.group_buys import queries
+from coopnode.sales.group_buys.queries import GroupBuyEntry
+from coopnode.sales.orders import buyer
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderRow
+
+COMMITMENT_MS = 14 * 24 * 3600 * 1000
+"""How long after closing a participant stays committed without receiving a quote."""
+_ENDED_STATUSES = (OrderStatus.REJECTED, OrderStatus.CANCELLED)
+
+
+def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, customer: Mapping[str, Any]) -> bytes:
+    """Request a share, commit to ordering it and return its thread ID. Raises InvalidInputError."""
+    group_buy, context = entry.group_buy, mailbox.context
+    if entry.organizer == context.member_id:
+        raise InvalidInputError("You organise this pool: what you take yourself is said when it is opened.")
+    if group_buy.state is not GroupBuyStatus.OPEN or context.env.now_ms() > group_buy.closes_ms:
+        raise InvalidInputError("This pool has closed.")
+    if find_own_share(mailbox.tx, entry) is not None:
+        raise InvalidInputError("You are in this pool already. To take more or less, leave it and join again.")
+    if pieces < 1:
+        raise InvalidInputError("Take at least one piece.")
+    if group_buy.most and group_buy.taken + pieces > group_buy.most:
+        raise InvalidInputError(f"There are only {group_buy.most - group_buy.taken} pieces left in this pool.")
+    price_limit = PriceLimit(pieces * group_buy.most_minor, group_buy.currency)
+    items = [(entry.key, pieces)]
+    return buyer.request_quote(
+        mailbox, entry.organizer, items, {GROUP_BUY: entry.key}, customer, entry.checkout_id, price_limit=price_limit
+    )
+
+
+def find_own_share(tx: Transaction, entry: GroupBuyEntry) -> OrderRow | None:
+    """Return this member's active share in another member's group buy, if any."""
+    rows = tx.orders.list_by_cart(entry.checkout_id)
+    return next((row for row in rows if row.side == OrderSide.BUYER and row.status not in _ENDED_STATUSES), None)
+
+
+def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
+    """Raise InvalidInputError if the order is a group buy share that is binding."""
+    key = queries.get_initial_request(order).get(GROUP_BUY)
+    if (
+        key is None or order.status is OrderStatus.QUOTED
+    ):  # not ordered automatically, so it differs from the agreed terms
+        return
+    if order.status is not OrderStatus.REQUESTED:
+        raise InvalidInputError(
+            "Your share has been bought for you. Write to the organiser: it can call the share off."
+        )
+    organizer, now_ms = get_party_member_id(order.seller), mailbox.context.env.now_ms()
+    if not mailbox.context.require_membership().roster.can_sell(organizer):
+        return  # an organizer who cannot sell cannot complete the group buy
+    group_buy = queries.get_member_group_buy(mailbox.tx, organizer, key)
+    if group_buy is None or group_buy.state is GroupBuyStatus.CANCELLED or now_ms > group_buy.closes_ms + COMMITMENT_MS:
+        return
+    if group_buy.state is not GroupBuyStatus.OPEN or now_ms > group_buy.closes_ms:
+        raise InvalidInputError(
+            "The pool has closed, and is being bought. You are free if it has not come about in two weeks."
+        )
+    if not group_buy.may_leave:
+        raise InvalidInputError("Who has joined this pool stays in it until it closes. Write to the organiser.")

@@ -1,0 +1,134 @@
+"""Read group buys and find the orders that belong to them.
+
+Group buys have no table. Their state is a replicated record, and their orders share an ID derived from organizer and
+key, so both survive a restore from backup.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_MEMBERS
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders import group_buys
+from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY, GroupBuy
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.storage import Transaction
+
+_MAX_PER_ORGANIZER = 200
+
+
+@dataclass(frozen=True, slots=True)
+class GroupBuyEntry:
+    """A group buy with its organizer and key."""
+
+    organizer: bytes
+    key: str
+    group_buy: GroupBuy
+
+    @property
+    def checkout_id(self) -> bytes:
+        """The ID shared by its orders."""
+        return derive_checkout_id(self.organizer, self.key)
+
+
+def derive_checkout_id(organizer: bytes, key: str) -> bytes:
+    """Return the checkout ID shared by a group buy's orders.
+
+    Anyone can compute it. It is shorter than the hash of an access token, so no token can match it.
+    """
+    return hashlib.sha256(b"coopnode/pool/v1\0" + organizer + key.encode()).digest()[:16]
+
+
+def derive_share_mark(thread_id: bytes) -> bytes:
+    """Return the pseudonym for a share in the group buy record. Only the share's parties can link it."""
+    return hashlib.sha256(b"coopnode/share/v1\0" + thread_id).digest()[:8]
+
+
+def get_initial_request(order: OrderState) -> Mapping[str, Any]:
+    """Return an order's first request. Later requests cannot change what a share is for."""
+    first = order.history[0]
+    return first.message.body if first.reason is None else {}
+
+
+def get_group_buy_checkout_id(order: OrderState, side: OrderSide) -> bytes | None:
+    """Return the checkout ID of the group buy that this side of an order belongs to, if any."""
+    request = get_initial_request(order)
+    if GROUP_BUY in request:
+        return derive_checkout_id(get_party_member_id(order.seller), request[GROUP_BUY])
+    if FOR_GROUP_BUY in request and side is OrderSide.BUYER:
+        return derive_checkout_id(get_party_member_id(order.buyer), request[FOR_GROUP_BUY])
+    return None
+
+
+def get_own_group_buy(tx: Transaction, context: NodeContext, key: str) -> GroupBuy | None:
+    """Return a group buy organized by this member, including unpublished changes."""
+    value = own_records.get_own_record(tx, context, GROUP_BUY, key.encode())
+    return None if value is None else _parse_group_buy(key.encode(), value)
+
+
+def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, GroupBuy]:
+    """Return this member's group buys by key."""
+    parsed = (
+        (key, _parse_group_buy(key, value))
+        for key, value in own_records.get_own_records(tx, context, GROUP_BUY).items()
+    )
+    return {key.decode(): group_buy for key, group_buy in parsed if group_buy is not None}
+
+
+def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None) -> None:
+    """Publish an own group buy's state to all members; None deletes it."""
+    value = None if group_buy is None else group_buy.to_record()
+    mailbox.post_commit.merge(
+        own_records.publish_records(mailbox.tx, mailbox.context, [(GROUP_BUY, key.encode(), value)])
+    )
+
+
+def list_known_group_buys(
+    tx: Transaction, context: NodeContext, *, include_inactive: bool = False
+) -> list[GroupBuyEntry]:
+    """Return the group buys of members that may sell; with *include_inactive*, of all members."""
+    membership, own_member_id = context.membership, context.member_id
+    entries = [
+        GroupBuyEntry(own_member_id, key, group_buy) for key, group_buy in list_own_group_buys(tx, context).items()
+    ]
+    for member_id in () if membership is None else sorted(membership.roster.members):
+        if (
+            member_id != own_member_id
+            and membership is not None
+            and (include_inactive or membership.roster.can_sell(member_id))
+        ):
+            entries += _iter_member_group_buys(tx, member_id)
+    return entries
+
+
+def get_member_group_buy(tx: Transaction, organizer: bytes, key: str) -> GroupBuy | None:
+    """Return another member's group buy, if it is known here."""
+    value = tx.catalogs.get(StreamId(organizer, STREAM_MEMBERS), GROUP_BUY, key.encode())
+    return None if value is None else _parse_group_buy(key.encode(), value)
+
+
+def _iter_member_group_buys(tx: Transaction, member_id: bytes) -> Iterator[GroupBuyEntry]:
+    rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), GROUP_BUY)
+    for (key, value), _ in zip(rows, range(_MAX_PER_ORGANIZER), strict=False):
+        group_buy = _parse_group_buy(key, value)
+        if group_buy is not None:
+            yield GroupBuyEntry(member_id, key.decode(), group_buy)
+
+
+def _parse_group_buy(key: bytes, value: bytes) -> GroupBuy | None:
+    """Parse a record; None if it is invalid."""
+    try:
+        return group_buys.parse_group_buy(records.decode_record(GROUP_BUY, key, value))
+    except ProtocolError:
+        return None

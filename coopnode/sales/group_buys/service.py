@@ -1,0 +1,410 @@
+"""Organizer-side group buy logic: collect shares, buy at closing and quote each participant.
+
+Nothing is charged before the goods are bought. The next action is derived from the replicated group buy record and its
+orders, so a node restored from backup resumes without buying twice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.core import own_records
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.allocation import allocate_by_weight
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
+from coopnode.protocol.limits import MAX_GROUP_BUY_SHARES
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
+from coopnode.protocol.orders.group_buys import (
+    FOR_GROUP_BUY,
+    GROUP_BUY,
+    GroupBuy,
+    GroupBuyStatus,
+    allocate_pieces,
+    split_amount,
+)
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import compute_total
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.protocol.treasury import statements
+from coopnode.sales.group_buys import queries
+from coopnode.sales.orders import buyer
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.loading import reduce_thread
+from coopnode.sales.orders.numbering import ORDER_SERIES, allocate_number
+from coopnode.sales.orders.quotes import LIMITED_STOCK, PICKUP_METHOD_NAME
+from coopnode.storage.tables.orders import OrderRow
+
+MAX_GROUP_BUY_PIECES = 10**6
+CLOSING_GRACE_MS = 10 * 60 * 1000
+"""Allows for shares that were sent in time but not yet delivered, as when this node was offline."""
+SUPPLIER_TIMEOUT_MS = 7 * 24 * 3600 * 1000
+"""How long to wait for the supplier's response."""
+SHARE_QUOTE_TTL_MS = 30 * 24 * 3600 * 1000
+RETENTION_MS = 90 * 24 * 3600 * 1000
+"""How long a finished group buy stays visible."""
+
+CANCELLATION_MESSAGES = {
+    "missed": "Too few have joined: the pool was not bought, and you owe nothing.",
+    "dearer": "The goods cannot be had as the pool had them any more: nothing was bought, and you owe nothing.",
+    "refused": "The owner of the goods could not deliver: nothing is bought, and you owe nothing.",
+    "silent": "The owner of the goods has not answered in time: nothing was bought, and you owe nothing.",
+    "gone": "The owner of the goods, or the organiser, sells nothing now: nothing was bought, and you owe nothing.",
+    "off": "The organiser has called the pool off: you owe nothing.",
+}
+"""Messages by the cancellation reason in the record."""
+CLOSED_MESSAGE = "This pool has closed. Look for the next one."
+FULL_MESSAGE = "So many are not left in this pool: ask for fewer."
+INVALID_SHARE_MESSAGE = "Shares are for members, and for whole pieces of one pool."
+NOT_A_MEMBER_MESSAGE = "Shares are for members of the co-op, and you have left it."
+SHORTAGE_MESSAGE = "There was not enough for your share: you owe nothing."
+AUTOMATIC_MESSAGES = frozenset(
+    {
+        *CANCELLATION_MESSAGES.values(),
+        CLOSED_MESSAGE,
+        FULL_MESSAGE,
+        INVALID_SHARE_MESSAGE,
+        NOT_A_MEMBER_MESSAGE,
+        SHORTAGE_MESSAGE,
+    }
+)
+"""Messages that the node sends automatically and can reproduce."""
+_DESTINATION_FIELDS = frozenset({"country", "place"})
+_CUSTOMER_FIELDS = frozenset({"address", "country", "name", "phone", "place"})
+_PENDING_STATUSES = (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED)
+
+
+@dataclass(frozen=True, slots=True)
+class _Share:
+    """One member's share of a group buy."""
+
+    thread_id: bytes
+    order: OrderState
+    pieces: int
+
+
+def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
+    """Handle a share order as the organizer. Returns whether it needs no further handling."""
+    key = queries.get_initial_request(order)[GROUP_BUY]
+    group_buy, mark = queries.get_own_group_buy(mailbox.tx, mailbox.context, key), queries.derive_share_mark(thread_id)
+    is_enrolled = group_buy is not None and mark in group_buy.shares
+    if order.status is OrderStatus.ORDERED:
+        number = allocate_number(mailbox.tx, ORDER_SERIES, mailbox.context.env.now_ms())
+        _send_event(mailbox, thread_id, order, {"step": OrderEventKind.ACCEPT.value, "number": number})
+        return True
+    if order.status is OrderStatus.REQUESTED:
+        if is_enrolled and group_buy is not None and group_buy.state in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):
+            return True
+        reason = _get_rejection_message(mailbox, order, group_buy)
+        if reason or group_buy is None:
+            _reject_share(mailbox, thread_id, order, reason)
+            return True
+        group_buy = replace(
+            group_buy, taken=group_buy.taken + get_share_pieces(order), shares=(*group_buy.shares, mark)
+        )
+        queries.publish_group_buy(mailbox, key, group_buy)
+        advance_group_buy(mailbox, key, group_buy)
+        return True
+    if (
+        is_enrolled and group_buy is not None and group_buy.state is GroupBuyStatus.OPEN
+    ):  # the participant has withdrawn
+        remaining = tuple(share_mark for share_mark in group_buy.shares if share_mark != mark)
+        queries.publish_group_buy(
+            mailbox, key, replace(group_buy, taken=group_buy.taken - get_share_pieces(order), shares=remaining)
+        )
+    return False
+
+
+def handle_bulk_order(mailbox: MessageBox, order: OrderState) -> None:
+    """Advance the group buy that a supplier order belongs to, if any."""
+    key = queries.get_initial_request(order).get(FOR_GROUP_BUY, "")
+    group_buy = queries.get_own_group_buy(mailbox.tx, mailbox.context, key) if key else None
+    if group_buy is not None and mailbox.context.publisher.is_up_to_date:
+        advance_group_buy(mailbox, key, group_buy)
+
+
+def advance_group_buys(mailbox: MessageBox) -> None:
+    """Advance this member's group buys and delete expired ones."""
+    if not mailbox.context.publisher.is_up_to_date:
+        return
+    cutoff_ms = mailbox.context.env.now_ms() - RETENTION_MS
+    for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
+        if group_buy.state in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELLED) and group_buy.closes_ms < cutoff_ms:
+            queries.publish_group_buy(mailbox, key, None)
+        else:
+            advance_group_buy(mailbox, key, group_buy)
+
+
+def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> None:
+    """Take the action that a group buy's state requires."""
+    purchase = _find_bulk_order(mailbox, key)
+    if group_buy.state is GroupBuyStatus.OPEN and _is_due_to_close(mailbox, key, group_buy):
+        close_and_purchase(mailbox, key, group_buy)
+    elif group_buy.state is GroupBuyStatus.BUYING:
+        _track_bulk_order(mailbox, key, group_buy, purchase)
+    elif group_buy.state is GroupBuyStatus.BOUGHT and purchase is not None and purchase.status == OrderStatus.CANCELLED:
+        cancel_group_buy(mailbox, key, group_buy, "refused")
+
+
+def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> None:
+    """Close a group buy and order from the supplier, or cancel it if the minimum was missed."""
+    tx, context, roster = mailbox.tx, mailbox.context, mailbox.context.require_membership().roster
+    tx.meta.set(_deadline_key(key), None)
+    shares = _load_shares(mailbox, key, group_buy)
+    taken = group_buy.own + sum(share.pieces for share in shares)
+    marks = tuple(queries.derive_share_mark(share.thread_id) for share in shares)
+    group_buy = replace(
+        group_buy, state=GroupBuyStatus.BUYING, closes_ms=context.env.now_ms(), taken=taken, shares=marks
+    )
+    quantity = group_buy.calculate_order_quantity(taken)
+    if not quantity:
+        cancel_group_buy(mailbox, key, group_buy, "missed")
+    elif not roster.can_sell(group_buy.owner) or not roster.can_sell(context.member_id):
+        cancel_group_buy(mailbox, key, group_buy, "gone")
+    else:
+        queries.publish_group_buy(
+            mailbox, key, group_buy
+        )  # save first, because placing the order triggers handlers that read it
+        if _find_bulk_order(mailbox, key) is None:
+            _request_bulk_order(mailbox, key, group_buy, quantity)
+
+
+def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason: str) -> None:
+    """Cancel a group buy and its orders. *reason* is a key of CANCELLATION_MESSAGES."""
+    queries.publish_group_buy(
+        mailbox,
+        key,
+        replace(
+            group_buy,
+            state=GroupBuyStatus.CANCELLED,
+            closes_ms=min(group_buy.closes_ms, mailbox.context.env.now_ms()),
+            why=reason,
+        ),
+    )
+    purchase = _find_bulk_order(mailbox, key)
+    if purchase is not None and purchase.status in (*_PENDING_STATUSES, OrderStatus.ACCEPTED):
+        order = _load_order(mailbox, purchase.thread_id)
+        body = {"step": OrderEventKind.CANCEL.value, "why": "The pool for which this was is off."}
+        mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
+    for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
+        if row.status in _PENDING_STATUSES:
+            _reject_share(mailbox, row.thread_id, _load_order(mailbox, row.thread_id), CANCELLATION_MESSAGES[reason])
+        elif row.status == OrderStatus.ACCEPTED:
+            _send_event(
+                mailbox,
+                row.thread_id,
+                _load_order(mailbox, row.thread_id),
+                {"step": OrderEventKind.CANCEL.value, "why": CANCELLATION_MESSAGES[reason]},
+            )
+
+
+def get_own_delivery_details(mailbox: MessageBox) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return this member's destination and customer data from its profile."""
+    value = own_records.get_own_record(mailbox.tx, mailbox.context, PROFILE, PROFILE_KEY)
+    profile = {} if value is None else records.decode_record(PROFILE, PROFILE_KEY, value)
+    return (
+        {name: field_value for name, field_value in profile.items() if name in _DESTINATION_FIELDS},
+        {name: field_value for name, field_value in profile.items() if name in _CUSTOMER_FIELDS},
+    )
+
+
+# Bulk order
+
+
+def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, quantity: int) -> None:
+    destination, customer = get_own_delivery_details(mailbox)
+    try:
+        buyer.request_quote(
+            mailbox,
+            group_buy.owner,
+            [(group_buy.sku, quantity)],
+            {**destination, FOR_GROUP_BUY: key},
+            customer,
+            queries.derive_checkout_id(mailbox.context.member_id, key),
+            price_limit=PriceLimit(quantity * group_buy.pieces * group_buy.most_minor, group_buy.currency),
+        )
+    except InvalidInputError:
+        cancel_group_buy(mailbox, key, group_buy, "refused")
+
+
+def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderRow | None) -> None:
+    """React to the supplier order's status. A missing order was lost locally and will be resynced."""
+    elapsed_ms = mailbox.context.env.now_ms() - group_buy.closes_ms
+    if purchase is None or purchase.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED):
+        if elapsed_ms > SUPPLIER_TIMEOUT_MS:
+            cancel_group_buy(mailbox, key, group_buy, "silent")
+    elif purchase.status in (OrderStatus.REJECTED, OrderStatus.CANCELLED):
+        cancel_group_buy(mailbox, key, group_buy, "refused")
+    elif purchase.status == OrderStatus.QUOTED:
+        _review_quote(mailbox, key, group_buy, purchase.thread_id)
+    else:
+        _quote_shares(mailbox, key, group_buy, _load_order(mailbox, purchase.thread_id))
+
+
+def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id: bytes) -> None:
+    """Order if the quote is within the agreed terms; otherwise cancel the group buy."""
+    order, authorization = _load_order(mailbox, thread_id), mailbox.tx.orders.get_price_limit(thread_id)
+    if order.status is not OrderStatus.QUOTED or order.request is None:
+        return
+    if authorization is None:  # lost in a restore from backup
+        _, customer = get_own_delivery_details(mailbox)
+        pieces = sum(quantity for _, quantity in order.request["items"]) * group_buy.pieces
+        price_limit = PriceLimit(pieces * group_buy.most_minor, group_buy.currency)
+        authorization = buyer.save_authorization(
+            mailbox, thread_id, queries.derive_checkout_id(mailbox.context.member_id, key), customer, price_limit
+        )
+    method_index = buyer.find_authorized_method(order, authorization)
+    if method_index is None:
+        cancel_group_buy(mailbox, key, group_buy, "dearer")
+    else:
+        buyer.place_order(mailbox, thread_id, order, method_index)
+
+
+def _quote_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState) -> None:
+    """Quote each participant their part of the goods, the cost and the shipping."""
+    billable = [(line.quoted, purchase.get_billable_quantity(line)) for line in purchase.lines]
+    total_pieces = sum(quantity for _, quantity in billable) * group_buy.pieces
+    shares = _load_shares(mailbox, key, group_buy)
+    allocated = allocate_pieces(total_pieces, [group_buy.own, *(enrolled.pieces for enrolled in shares)])
+    fee_minor = (
+        purchase.shipping_method["fee_minor"]
+        if purchase.shipping_method is not None and purchase.has_shipping_fee
+        else 0
+    )
+    goods, fees = (
+        allocate_by_weight(compute_total(billable).total_minor, allocated),
+        allocate_by_weight(fee_minor, allocated),
+    )
+    queries.publish_group_buy(
+        mailbox, key, replace(group_buy, state=GroupBuyStatus.BOUGHT, own=allocated[0], taken=total_pieces)
+    )
+    for share, pieces, goods_minor, shipping_minor in zip(shares, allocated[1:], goods[1:], fees[1:], strict=True):
+        if pieces:
+            body = _build_share_quote(
+                mailbox, key, group_buy, purchase, split_amount(pieces, goods_minor), shipping_minor
+            )
+            if pieces < share.pieces:
+                body["lacks"] = [[key, LIMITED_STOCK]]
+            _send_event(mailbox, share.thread_id, share.order, body)
+        else:
+            _reject_share(mailbox, share.thread_id, share.order, SHORTAGE_MESSAGE)
+
+
+def _build_share_quote(
+    mailbox: MessageBox,
+    key: str,
+    group_buy: GroupBuy,
+    purchase: OrderState,
+    rows: list[tuple[int, int]],
+    fee_minor: int,
+) -> dict[str, Any]:
+    """Build the quote for one share. Prices include tax at the supplier's rate."""
+    assert purchase.quote is not None, "what was bought was quoted"
+    quoted = purchase.lines[0].quoted
+    line = {"sku": key, "title": group_buy.title, **({"tax_bp": quoted["tax_bp"]} if "tax_bp" in quoted else {})}
+    method = {"name": PICKUP_METHOD_NAME, "way": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
+    if group_buy.where:
+        method["where"] = group_buy.where
+    if purchase.shipping_method is not None and "tax_bp" in purchase.shipping_method:
+        method["tax_bp"] = purchase.shipping_method["tax_bp"]
+    roster = mailbox.context.require_membership().roster
+    return {
+        "step": OrderEventKind.QUOTE.value,
+        "currency": purchase.currency,
+        "lines": [{**line, "packs": quantity, "each_minor": unit_price_minor} for quantity, unit_price_minor in rows],
+        "delivery": [method],
+        "until_ms": mailbox.context.env.now_ms() + SHARE_QUOTE_TTL_MS,
+        "fee_bp": purchase.quote.get("fee_bp", 0),
+        "fee_by": group_buy.owner,
+        "page": roster.slot,
+        **({"on_bill": True} if statements.is_central_billing_enabled(roster.policy) else {}),
+    }
+
+
+# Shares
+
+
+def _load_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> list[_Share]:
+    """Return the enrolled shares in order of arrival, rejecting those of former members."""
+    roster, shares = mailbox.context.require_membership().roster, []
+    for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
+        if row.status != OrderStatus.REQUESTED or queries.derive_share_mark(row.thread_id) not in group_buy.shares:
+            continue
+        order = _load_order(mailbox, row.thread_id)
+        if roster.is_member(get_party_member_id(order.buyer)):
+            shares.append(_Share(row.thread_id, order, get_share_pieces(order)))
+        else:
+            _reject_share(mailbox, row.thread_id, order, NOT_A_MEMBER_MESSAGE)
+    return shares
+
+
+def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: GroupBuy | None) -> str:
+    """Return why a share cannot be accepted, or ""."""
+    request = queries.get_initial_request(order)
+    if order.buyer[-1] or len(request["items"]) != 1 or request["items"][0][0] != request[GROUP_BUY]:
+        return INVALID_SHARE_MESSAGE
+    if (
+        group_buy is None
+        or group_buy.state is not GroupBuyStatus.OPEN
+        or order.history[0].message.sent_at_ms > group_buy.closes_ms
+    ):
+        return (
+            CLOSED_MESSAGE
+            if group_buy is None or not group_buy.why
+            else CANCELLATION_MESSAGES.get(group_buy.why, CLOSED_MESSAGE)
+        )
+    if not mailbox.context.require_membership().roster.is_member(get_party_member_id(order.buyer)):
+        return NOT_A_MEMBER_MESSAGE
+    if (
+        group_buy.taken + get_share_pieces(order) > (group_buy.most or MAX_GROUP_BUY_PIECES)
+        or len(group_buy.shares) >= MAX_GROUP_BUY_SHARES
+    ):
+        return FULL_MESSAGE
+    return ""
+
+
+def get_share_pieces(order: OrderState) -> int:
+    """Return the number of pieces that a share requests."""
+    return int(queries.get_initial_request(order)["items"][0][1])
+
+
+def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool:
+    """Return whether a group buy is full, or past its deadline and grace period."""
+    meta, now_ms = mailbox.tx.meta, mailbox.context.env.now_ms()
+    if 0 < group_buy.most <= group_buy.taken:
+        return True
+    if now_ms < group_buy.closes_ms:
+        return False
+    if not meta.get_int(_deadline_key(key)):
+        meta.set_int(_deadline_key(key), now_ms)
+    return now_ms - meta.get_int(_deadline_key(key)) >= CLOSING_GRACE_MS
+
+
+def _deadline_key(key: str) -> str:
+    """Return the `meta` key for when this node first saw the deadline pass."""
+    return f"pool_due/{key}"
+
+
+def _find_bulk_order(mailbox: MessageBox, key: str) -> OrderRow | None:
+    """Return the order placed with the supplier, if any."""
+    rows = mailbox.tx.orders.list_by_cart(queries.derive_checkout_id(mailbox.context.member_id, key))
+    return next((row for row in rows if row.side == OrderSide.BUYER), None)
+
+
+def _load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
+    order = reduce_thread(mailbox.load_thread(thread_id))
+    assert order is not None, "only whole orders are in the list of orders"
+    return order
+
+
+def _reject_share(mailbox: MessageBox, thread_id: bytes, order: OrderState, reason: str) -> None:
+    _send_event(mailbox, thread_id, order, {"step": OrderEventKind.REJECT.value, "why": reason})
+
+
+def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:
+    mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1])

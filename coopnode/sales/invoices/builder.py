@@ -1,0 +1,252 @@
+"""Build an order's documents from its state.
+
+Pure functions; the caller supplies the party details. A document reflects the order at the time of its event, so later
+shipments and payments appear only on later documents.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from typing import Any
+
+from coopnode.common.errors import NotFoundError, truncate_input
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import EventBody, OrderEvent, OrderInvoice, OrderLine, OrderShipment, OrderState
+from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.invoices import tax_ids
+from coopnode.sales.invoices.amounts import (
+    DocumentTotals,
+    QuotedCost,
+    ShippingCharge,
+    compute_line_amounts,
+    compute_net_amounts,
+    get_tax_category,
+    group_by_tax_category,
+)
+from coopnode.sales.invoices.models import BankAccount, DocumentKind, DocumentLine, DocumentParty, OrderDocument
+
+PIECE_UNIT_CODE = "C62"
+_ONE_MILLI = 1_000
+
+
+def list_documents(order: OrderState) -> list[tuple[DocumentKind, str]]:
+    """Return the (kind, number) of each of an order's documents."""
+    documents: list[tuple[DocumentKind, str]] = []
+    if order.shipping_method is not None:  # ordered on the current quote
+        documents.append((DocumentKind.ORDER, ""))
+        if order.number or order.status is OrderStatus.REJECTED:
+            documents.append((DocumentKind.CONFIRMATION, ""))
+    documents += [(DocumentKind.PACKING_SLIP, str(shipment.number)) for shipment in order.shipments]
+    documents += [(DocumentKind.INVOICE, invoice.number) for invoice in order.invoices]
+    return documents + [(DocumentKind.CREDIT_NOTE, credit_note.number) for credit_note in order.credit_notes]
+
+
+def build_document(
+    order: OrderState, thread_id: bytes, kind: DocumentKind, number: str, seller: DocumentParty, buyer: DocumentParty
+) -> OrderDocument:
+    """Build one document. *number* is "" for the order and its confirmation. Raises NotFoundError."""
+    if (kind, number) not in list_documents(order):
+        label = f"{kind} {truncate_input(number)}".rstrip()
+        raise NotFoundError(f"This order has no such paper: {label}.")
+    base = OrderDocument(
+        kind,
+        number or order.number or thread_id.hex(),
+        0,
+        thread_id.hex(),
+        order.number,
+        order.reference,
+        seller,
+        buyer,
+        order.currency,
+        (),
+        shipping_method="" if order.shipping_method is None else order.shipping_method["name"],
+        is_centrally_billed=order.is_centrally_billed,
+        exemption_category=order.exemption_category,
+    )
+    if kind is DocumentKind.PACKING_SLIP:
+        return _build_packing_slip(order, order.shipments[int(number) - 1], base)
+    if kind in (DocumentKind.INVOICE, DocumentKind.CREDIT_NOTE):
+        invoices = order.invoices if kind is DocumentKind.INVOICE else order.credit_notes
+        return _build_invoice(order, next(invoice for invoice in invoices if invoice.number == number), base)
+    return _build_order_document(order, base)
+
+
+def parse_party(details: Mapping[str, Any], *, member: str = "") -> DocumentParty:
+    """Build a party from a profile, an order's private data or an invoice."""
+    field_names = ("postcode", "city", "country", "email", "phone", "vat_id", "tax_number", "registration", "peppol")
+    address = tuple(line.strip() for line in details.get("address", "").splitlines() if line.strip())
+    return DocumentParty(
+        details.get("name", ""), address, member=member, **{name: details.get(name, "") for name in field_names}
+    )
+
+
+# Builders by document kind
+
+
+def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocument:
+    is_confirmation = base.kind is DocumentKind.CONFIRMATION
+    event_kind = (
+        (OrderEventKind.ACCEPT if order.number else OrderEventKind.REJECT)
+        if is_confirmation
+        else OrderEventKind.PLACE_ORDER
+    )
+    entry = _find_last_event(order, event_kind)
+    assert entry is not None, "a paper is there because somebody has written it"
+    quantities = {index: line.accepted if is_confirmation else line.ordered for index, line in enumerate(order.lines)}
+    nonzero = {index: quantity for index, quantity in quantities.items() if quantity}
+    shipping = order.shipping_method if nonzero else None
+    total = compute_total(((order.lines[index].quoted, quantity) for index, quantity in nonzero.items()), shipping)
+    document = _add_priced_lines(order, base, quantities if is_confirmation else nonzero, shipping, total)
+    return replace(
+        document,
+        issued_ms=entry.message.sent_at_ms,
+        text=entry.message.body.get("text", entry.message.body.get("why", "")),
+        is_rejected=event_kind is OrderEventKind.REJECT,
+    )
+
+
+def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderDocument) -> OrderDocument:
+    entry = next(event for event in order.history if _is_shipment_event(event, shipment.number))
+    shipments = [earlier for earlier in order.shipments if earlier.number <= shipment.number]
+    lines = []
+    for index, quantity in shipment.lines:
+        line = order.lines[index]
+        shipped = sum(
+            shipped_quantity
+            for earlier in shipments
+            for line_index, shipped_quantity in earlier.lines
+            if line_index == index
+        )
+        lines.append(_build_line(index, line, quantity, max(0, line.accepted - line.called_off - shipped)))
+    return replace(
+        base,
+        issued_ms=entry.message.sent_at_ms,
+        shipped_ms=entry.message.sent_at_ms,
+        lines=tuple(lines),
+        text=shipment.details.get("text", ""),
+        carrier=shipment.details.get("carrier", ""),
+        tracking_number=shipment.details.get("track", ""),
+    )
+
+
+def _build_invoice(order: OrderState, invoice: OrderInvoice, base: OrderDocument) -> OrderDocument:
+    body, account = invoice.body, invoice.body.get("account")
+    seller = parse_party(body["seller"], member=base.seller.member) if "seller" in body else base.seller
+    firm = body.get("seller", {})
+    base = replace(
+        base, seller=seller, exemption_reason=firm.get("exempt", ""), exemption_code=firm.get("exempt_code", "")
+    )
+    base = replace(base, exemption_category=base.exemption_category or _infer_exemption_category(order, base))
+    document = _add_priced_lines(
+        order, base, dict(invoice.lines), order.shipping_method if invoice.includes_shipping else None, invoice.total
+    )
+    original = next((candidate for candidate in order.invoices if candidate.number == invoice.credited_invoice), None)
+    return replace(
+        document,
+        issued_ms=invoice.issued_ms,
+        text=body.get("text", ""),
+        due_ms=body.get("due_ms", 0),
+        shipped_ms=_get_last_shipped_ms(order, invoice),
+        totals=replace(document.totals, prepaid_minor=invoice.prepaid_minor),
+        account=None
+        if account is None
+        else BankAccount(
+            account["name"], account["iban"], account.get("bic", ""), account.get("reference", invoice.number)
+        ),
+        credited_invoice=invoice.credited_invoice,
+        credited_invoice_ms=0 if original is None else original.issued_ms,
+    )
+
+
+def _infer_exemption_category(order: OrderState, base: OrderDocument) -> str:
+    """Return the tax category for untaxed goods. A seller without a tax ID is out of scope, not exempt."""
+    rates = {*(line.quoted.get("tax_bp") for line in order.lines), (order.shipping_method or {}).get("tax_bp")}
+    is_registered = bool(base.seller.vat_id or base.seller.tax_number)
+    if not is_registered and (rates == {None} or (base.exemption_reason and rates <= {None, 0})):
+        return tax_ids.OUT_OF_SCOPE
+    return tax_ids.EXEMPT if base.exemption_reason else ""
+
+
+# Lines and totals
+
+
+def _add_priced_lines(
+    order: OrderState, base: OrderDocument, quantities: Mapping[int, int], shipping: EventBody | None, total: OrderTotal
+) -> OrderDocument:
+    """Add lines and totals to a document. A line with quantity 0 was not accepted and has no amounts."""
+    costs = [
+        _build_cost(order.lines[index].quoted, quantity, base.exemption_category)
+        for index, quantity in quantities.items()
+        if quantity
+    ]
+    fee_minor = 0 if shipping is None else shipping["fee_minor"]
+    if shipping is not None and fee_minor:
+        costs.append(
+            QuotedCost(fee_minor, get_tax_category(shipping.get("tax_bp"), base.exemption_category), includes_tax=True)
+        )
+    nets, taxes, rounding_minor = compute_net_amounts(costs, group_by_tax_category(total, base.exemption_category))
+    fee = ShippingCharge(base.shipping_method, costs[-1], nets[-1]) if fee_minor else None
+    goods_minor = sum(nets) - (0 if fee is None else fee.net_minor)
+    amounts = iter(zip(costs, nets, strict=True))
+    lines = []
+    for index, quantity in quantities.items():
+        line = order.lines[index]
+        line_amounts = compute_line_amounts(*next(amounts), line.quoted.get("why", ())) if quantity else None
+        lines.append(replace(_build_line(index, line, quantity), amounts=line_amounts))
+    totals = DocumentTotals(taxes, goods_minor, 0 if fee is None else fee.net_minor, rounding_minor)
+    return replace(base, lines=tuple(lines), totals=totals, shipping_charge=fee)
+
+
+def _build_cost(quoted: EventBody, quantity: int, exemption_category: str) -> QuotedCost:
+    unit_price_minor = quoted["each_minor"]
+    list_minor = quoted.get("list_minor", 0)
+    return QuotedCost(
+        unit_price_minor * quantity,
+        get_tax_category(quoted.get("tax_bp"), exemption_category),
+        quoted.get("tax_included", True),
+        list_minor * quantity if list_minor > unit_price_minor else 0,
+        quantity,
+    )
+
+
+def _build_line(index: int, line: OrderLine, quantity: int, outstanding: int = 0) -> DocumentLine:
+    quoted = line.quoted
+    # Use the unit of measure only if one unit of sale is exactly one of it; otherwise count pieces.
+    unit = (
+        quoted.get("unit", PIECE_UNIT_CODE) if quoted.get("pack_milli", _ONE_MILLI) == _ONE_MILLI else PIECE_UNIT_CODE
+    )
+    return DocumentLine(
+        index + 1, quoted["sku"], quoted["title"], quantity, line.ordered, outstanding, quoted.get("gtin", ""), unit
+    )
+
+
+# Order history
+
+
+def _iter_applied_events(order: OrderState) -> Iterable[OrderEvent]:
+    """Yield the events that took effect, in order."""
+    return (event for event in order.history if event.reason is None)
+
+
+def _find_last_event(order: OrderState, event_kind: OrderEventKind) -> OrderEvent | None:
+    """Return the last applied event of a kind."""
+    events = [event for event in _iter_applied_events(order) if event.kind is event_kind]
+    return events[-1] if events else None
+
+
+def _is_shipment_event(event: OrderEvent, number: int) -> bool:
+    return event.reason is None and event.kind is OrderEventKind.SHIPMENT and event.message.body["parcel"] == number
+
+
+def _get_last_shipped_ms(order: OrderState, invoice: OrderInvoice) -> int:
+    """Return the time of the last shipment before an invoice, or 0 if there was none."""
+    sent_ms, seen = 0, set()
+    for event in _iter_applied_events(order):
+        if event.message.message_id == invoice.message_id:
+            break
+        if event.kind is OrderEventKind.SHIPMENT and event.message.body["parcel"] not in seen:
+            seen.add(event.message.body["parcel"])
+            sent_ms = event.message.sent_at_ms
+    return sent_ms

@@ -1,0 +1,262 @@
+"""Invoice settings, and issuing invoices and credit notes.
+
+Seller and payment details are embedded in the signed message, so later changes to the settings never alter an issued
+invoice.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, fields, replace
+from typing import Any
+
+from coopnode.common.config import is_email_address
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.invoices import bank_details, tax_ids
+from coopnode.sales.orders.numbering import INVOICE_SERIES, allocate_number
+from coopnode.storage import Transaction
+
+DAY_MS = 24 * 3_600 * 1_000
+MAX_PAYMENT_DAYS = 365
+_SETTINGS_KEY = "letterhead"
+_ISSUER_FIELDS = (
+    *("name", "address", "postcode", "city", "country", "email", "phone"),
+    *("vat_id", "tax_number", "registration", "exempt", "exempt_code", "peppol"),
+)
+_PROFILE_FIELDS = ("name", "address", "country", "email", "phone")
+_PREFIX_PATTERN = re.compile(r"[A-Za-z0-9-]{0,12}")
+_MAX_HOLDER_BYTES = 70
+"""The limit for an account holder's name in a bank transfer."""
+
+
+@dataclass(frozen=True, slots=True)
+class InvoiceSettings:
+    """A seller's invoice settings; "" if unset. The field names are stored as JSON keys."""
+
+    name: str = ""
+    """Legal business name. Like address, country, email and phone, it defaults to the profile's."""
+    address: str = ""
+    postcode: str = ""
+    city: str = ""
+    country: str = ""
+    email: str = ""
+    phone: str = ""
+    vat_id: str = ""
+    tax_number: str = ""
+    registration: str = ""
+    """Company registration number."""
+    exempt: str = ""
+    """The reason for charging no tax."""
+    exempt_code: str = ""
+    """The VATEX code for that reason."""
+    peppol: str = ""
+    """Peppol participant ID."""
+    abroad: str = ""
+    """What is sold tax-free to businesses in other EU countries: "goods", "services" or ""."""
+    reverse: str = ""
+    """Tag of the listings that are subject to domestic reverse charge."""
+    exports: bool = False
+    """Whether exports from the EU are tax-free."""
+    holder: str = ""
+    """Account holder, if different from `name`."""
+    iban: str = ""
+    bic: str = ""
+    days: int = 14
+    """Payment terms in days; 0 means due on receipt."""
+    note: str = ""
+    """Printed on every invoice."""
+    prefix: str = ""
+    """Invoice number prefix, to avoid clashes with other software."""
+    automatic: bool = False
+    """Issue an invoice on shipment and a credit note on return."""
+
+
+def load_invoice_settings(tx: Transaction) -> InvoiceSettings:
+    stored = tx.meta.get(_SETTINGS_KEY)
+    field_names = {field.name for field in fields(InvoiceSettings)}
+    return InvoiceSettings(**{name: value for name, value in json.loads(stored or "{}").items() if name in field_names})
+
+
+def save_invoice_settings(tx: Transaction, updates: Mapping[str, Any]) -> InvoiceSettings:
+    """Update the given settings and return the result. Raises InvalidInputError."""
+    field_types = {field.name: type(field.default) for field in fields(InvoiceSettings)}
+    for name, value in updates.items():
+        if name not in field_types or type(value) is not field_types[name]:
+            raise InvalidInputError(f"'{name}' cannot stand on an invoice like this.")
+    stripped: dict[str, Any] = {
+        name: value.strip() if isinstance(value, str) else value for name, value in updates.items()
+    }
+    settings = _validate_settings(replace(load_invoice_settings(tx), **stripped))
+    tx.meta.set(_SETTINGS_KEY, json.dumps(asdict(settings), ensure_ascii=False).encode())
+    return settings
+
+
+def get_issuer_details(tx: Transaction, context: NodeContext, settings: InvoiceSettings) -> Json:
+    """Return the seller details for invoices: the settings, with the profile as fallback."""
+    profile = (
+        {} if any((settings.address, settings.city)) else SellerTerms(tx, context, context.member_id).get_profile()
+    )
+    defaults = {name: profile[name] for name in _PROFILE_FIELDS if name in profile}
+    if not is_email_address(defaults.get("email", "")):  # a profile may hold "-" or several addresses
+        defaults.pop("email", None)
+    return (
+        {"name": context.config.name}
+        | defaults
+        | {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
+    )
+
+
+def list_missing_fields(issuer: Mapping[str, Any]) -> list[str]:
+    """Return the missing fields that most countries require on an invoice."""
+    missing = [name for name in ("address", "city", "country") if not issuer.get(name)]
+    return missing + ([] if issuer.get("vat_id") or issuer.get("tax_number") else ["tax_number"])
+
+
+def build_invoice_fields(
+    mailbox: MessageBox, order: OrderState, kind: OrderEventKind, overrides: Mapping[str, Any]
+) -> Json:
+    """Return the generated fields of an invoice or credit note. Raises InvalidInputError."""
+    settings, now_ms = load_invoice_settings(mailbox.tx), mailbox.context.env.now_ms()
+    if settings.exempt and order.exemption_category:
+        raise InvalidInputError(
+            "This order was sold without its tax, and your invoices say that you charge none at all."
+        )
+    if settings.exempt and any(line.quoted.get("tax_bp") for line in order.lines):
+        raise InvalidInputError(
+            "Your invoices say that you charge no tax, but goods of this order were sold with tax. "
+            "Clear that sentence, or write this invoice elsewhere."
+        )
+    seller = get_issuer_details(mailbox.tx, mailbox.context, settings)
+    number = (
+        settings.prefix + allocate_number(mailbox.tx, INVOICE_SERIES, now_ms)
+        if "number" not in overrides
+        else overrides["number"]
+    )
+    fields: Json = {"number": number, "issued_ms": now_ms, "seller": seller}
+    if kind is OrderEventKind.CREDIT_NOTE:
+        return fields | {"bill": _find_invoice_to_credit(order)}
+    if settings.note:
+        fields["text"] = settings.note
+    if order.is_centrally_billed:  # the buyer pays the co-op and must not pay twice
+        return fields
+    if settings.days:
+        fields["due_ms"] = now_ms + settings.days * DAY_MS
+    if settings.iban:
+        holder = (settings.holder or seller["name"]).encode()[:_MAX_HOLDER_BYTES].decode(errors="ignore")
+        fields["account"] = {"name": holder, "iban": settings.iban} | ({"bic": settings.bic} if settings.bic else {})
+    return fields
+
+
+def build_full_credit_note(order: OrderState, number: str) -> Json:
+    """Return the fields of a credit note that voids an invoice ("" for the latest).
+
+    Raises InvalidInputError if there is no such invoice or it is fully credited.
+    """
+    invoice = next((issued for issued in reversed(order.invoices) if number in ("", issued.number)), None)
+    if invoice is None:
+        raise InvalidInputError("This order has no such invoice.")
+    earlier_notes = [note for note in order.credit_notes if note.credited_invoice == invoice.number]
+    remaining = Counter[int](dict(invoice.lines))
+    for note in earlier_notes:
+        remaining.subtract(dict(note.lines))
+    can_credit_shipping = invoice.includes_shipping and not any(note.includes_shipping for note in earlier_notes)
+    rows = [[line, quantity] for line, quantity in sorted(remaining.items()) if quantity]
+    if not rows and not can_credit_shipping:
+        raise InvalidInputError("All of this invoice has been taken back.")
+    return {"bill": invoice.number, "delivery": can_credit_shipping} | ({"lines": rows} if rows else {})
+
+
+def issue_automatic_invoice(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Issue the invoice or credit note that is due, if automatic invoicing is enabled."""
+    pending = get_due_invoice(mailbox.tx, order)
+    if pending is None:
+        return
+    kind, fields = pending
+    try:  # validate with a placeholder number first, so that a failure leaves no gap in the numbering
+        draft = build_invoice_fields(mailbox, order, kind, {**fields, "number": "-"})
+        order_reducer.validate_event(order, OrderSide.SELLER, {"step": kind.value, **draft, **fields})
+    except (InvalidInputError, ProtocolError):  # the seller sees the error when issuing it manually
+        return
+    event_body = {"step": kind.value, **build_invoice_fields(mailbox, order, kind, fields), **fields}
+    mailbox.send(events.ORDER_MESSAGE_KIND, event_body, thread_id=thread_id, to=[order.buyer], seat=order.seller[-1])
+
+
+def get_due_invoice(tx: Transaction, order: OrderState) -> tuple[OrderEventKind, Json] | None:
+    """Return the kind and fields of the document to issue automatically, if any."""
+    if not order.number or not load_invoice_settings(tx).automatic:
+        return None
+    # Never re-invoice automatically: the seller may have credited those items on purpose.
+    invoiced = Counter[int]()
+    for invoice in order.invoices:
+        invoiced.update(dict(invoice.lines))
+    remaining = [
+        min(order_line.packed - invoiced[line], order_line.unbilled) for line, order_line in enumerate(order.lines)
+    ]
+    rows = [[line, quantity] for line, quantity in enumerate(remaining) if quantity > 0]
+    if rows:
+        return OrderEventKind.INVOICE, {
+            "lines": rows,
+            "delivery": order.has_shipping_fee and not any(invoice.includes_shipping for invoice in order.invoices),
+        }
+    needs_credit = any(order_line.unbilled < 0 for order_line in order.lines) and _find_invoice_to_credit(order)
+    return (OrderEventKind.CREDIT_NOTE, {}) if needs_credit else None
+
+
+def _find_invoice_to_credit(order: OrderState) -> str:
+    """Return the number of the latest invoice with cancelled or returned items.
+
+    Falls back to the latest invoice, or to "-" if there is none.
+    """
+    for invoice in reversed(order.invoices):
+        probe = {"step": OrderEventKind.CREDIT_NOTE.value, "bill": invoice.number, "number": "-", "issued_ms": 0}
+        try:
+            order_reducer.validate_event(order, OrderSide.SELLER, probe)
+        except ProtocolError:
+            continue
+        return invoice.number
+    return order.invoices[-1].number if order.invoices else "-"
+
+
+def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
+    """Validate and normalize the settings. Raises InvalidInputError."""
+    settings = replace(
+        settings,
+        country=settings.country.upper(),
+        vat_id=tax_ids.parse_vat_id(settings.vat_id) if settings.vat_id else "",
+        exempt_code=tax_ids.parse_exemption_code(settings.exempt_code) if settings.exempt_code else "",
+        peppol=tax_ids.parse_peppol_id(settings.peppol) if settings.peppol else "",
+        iban=bank_details.parse_iban(settings.iban) if settings.iban else "",
+        bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
+    )
+    if settings.abroad not in ("", "goods", "services"):
+        raise InvalidInputError("Firms abroad can buy 'goods' or 'services' without tax, or nothing.")
+    if (settings.abroad or settings.reverse or settings.exports) and (
+        settings.exempt or not tax_ids.get_vat_country(settings.vat_id)
+    ):
+        raise InvalidInputError(
+            "To sell some things without tax, you need a VAT id of the European Union, and charge tax else."
+        )
+    if not 0 <= settings.days <= MAX_PAYMENT_DAYS:
+        raise InvalidInputError(f"Buyers can have up to {MAX_PAYMENT_DAYS} days to pay.")
+    if not _PREFIX_PATTERN.fullmatch(settings.prefix):
+        raise InvalidInputError("Before the number there can be up to 12 letters, digits and '-'.")
+    issuer = {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
+    probe = {"step": OrderEventKind.INVOICE.value, "number": "-", "issued_ms": 0, "seller": {"name": "-"} | issuer}
+    try:
+        events.parse_event_kind(probe | ({"text": settings.note} if settings.note else {}))
+    except ProtocolError as error:
+        raise InvalidInputError(f"This cannot stand on an invoice: {error.detail}.") from error
+    return settings

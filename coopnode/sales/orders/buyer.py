@@ -1,0 +1,282 @@
+"""Automatic buyer-side order handling: request quotes and order within the buyer's price limit.
+
+The buyer confirms once, even if the seller's node is offline for a while. A quote that is over the limit or incomplete
+waits for the buyer. Guest orders work the same way.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import MAX_PRICE_MINOR
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage
+from coopnode.protocol.orders import events, group_buys
+from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
+from coopnode.protocol.orders.group_buys import GROUP_BUY
+from coopnode.protocol.orders.models import OrderState, compute_quote_total, quote_matches_request
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.invoices import tax_ids
+from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.storage.tables.orders import PriceLimitRow
+
+PRICE_LIMIT_TTL_MS = 7 * 24 * 3600 * 1000
+"""How long a price limit stays valid. After that the buyer may have bought elsewhere."""
+MEMBER_SEAT, GUEST_SEAT = 0, 1
+"""The node buys either for its own member or for a guest."""
+
+PICKUP_CONTACT_FIELDS = ("email", "name", "phone")
+"""The only customer data that a seller needs for pickup."""
+
+
+@dataclass(frozen=True, slots=True)
+class PriceLimit:
+    """The terms that a buyer accepts before there is a quote."""
+
+    max_total_minor: int
+    """For one seller's goods and shipping."""
+    currency: str
+    shipping_method: str = ""
+    """Empty for the cheapest shipping method, or pickup if the seller does not ship."""
+    collector_id: bytes | None = None
+    """The member that collects the goods on a pickup route, if any."""
+
+
+def request_quote(
+    mailbox: MessageBox,
+    seller: bytes,
+    items: Sequence[tuple[str, int]],
+    request_fields: Mapping[str, Any],
+    private: Mapping[str, Any],
+    checkout_id: bytes,
+    *,
+    seat: int = MEMBER_SEAT,
+    price_limit: PriceLimit | None = None,
+) -> bytes:
+    """Request a quote for (SKU, quantity) items from one seller and return the thread ID.
+
+    *request_fields* are the event's other fields. *private* is stored until the order is placed. Raises
+    InvalidInputError.
+    """
+    buyer = messages.make_party_id(mailbox.context.member_id, seat)
+    if buyer == messages.make_party_id(seller):
+        raise InvalidInputError("You cannot buy from yourself.")
+    if "vat_id" in request_fields:  # move it to the erasable private part
+        private, request_fields = (
+            {"vat_id": request_fields["vat_id"], **private},
+            {key: field_value for key, field_value in request_fields.items() if key != "vat_id"},
+        )
+    private = _add_business_ids(mailbox, private, seat)
+    body = {"step": OrderEventKind.REQUEST_QUOTE.value, "items": [list(item) for item in items], **request_fields}
+    if seat == GUEST_SEAT:
+        body["guest"] = True
+    if (
+        price_limit is not None
+        and price_limit.collector_id is None
+        and price_limit.shipping_method not in ("", PICKUP_METHOD_NAME)
+    ):
+        body["brought"] = True
+    try:
+        events.parse_event_kind(body)
+        events.validate_private_fields(private)
+    except ProtocolError as error:
+        raise InvalidInputError(f"This cannot be ordered: {error.detail}.", problem=error.reason.value) from error
+    thread_id = mailbox.context.env.random_bytes(messages.THREAD_ID_BYTES)
+    save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""))
+    # The VAT ID may affect the quoted tax. All other private data is sent with the order.
+    tax_details = {name: value for name, value in private.items() if name == "vat_id" and value}
+    mailbox.send(
+        events.ORDER_MESSAGE_KIND,
+        body,
+        thread_id=thread_id,
+        to=[messages.make_party_id(seller)],
+        seat=seat,
+        private=tax_details or None,
+    )
+    return thread_id
+
+
+def _add_business_ids(mailbox: MessageBox, private: Mapping[str, Any], seat: int) -> Mapping[str, Any]:
+    """Return customer data with normalized VAT and Peppol IDs. Raises InvalidInputError."""
+    settings = invoice_service.load_invoice_settings(mailbox.tx)
+    defaults = {"vat_id": settings.vat_id, "peppol": settings.peppol} if seat == MEMBER_SEAT else {}
+    customer = {name: value for name, value in defaults.items() if value} | dict(private)
+    for name, parse in (("vat_id", tax_ids.parse_vat_id), ("peppol", tax_ids.parse_peppol_id)):
+        if customer.get(name):
+            customer[name] = parse(str(customer[name]))
+    return customer
+
+
+def save_authorization(
+    mailbox: MessageBox, thread_id: bytes, checkout_id: bytes, private: Mapping[str, Any], price_limit: PriceLimit
+) -> PriceLimitRow:
+    """Store the buyer's price limit and the customer data to send with the order."""
+    private_json = json.dumps(dict(private), ensure_ascii=False)
+    max_total_minor = min(price_limit.max_total_minor, MAX_PRICE_MINOR)  # no order total can be higher
+    authorization = PriceLimitRow(
+        thread_id,
+        checkout_id,
+        max_total_minor,
+        price_limit.currency,
+        price_limit.shipping_method,
+        private_json,
+        price_limit.collector_id,
+    )
+    mailbox.tx.orders.save_price_limit(authorization)
+    return authorization
+
+
+def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Take any automatic buyer-side action that the order's state requires."""
+    authorization = mailbox.tx.orders.get_price_limit(thread_id)
+    if authorization is None:
+        return
+    if order.status in (OrderStatus.REJECTED, OrderStatus.CANCELLED, OrderStatus.ACCEPTED):
+        mailbox.tx.orders.delete_price_limit(thread_id)
+    if GROUP_BUY in (order.request or {}):  # a group buy share is binding until the group buy ends
+        if find_authorized_method(order, authorization) is not None:
+            place_order(mailbox, thread_id, order, 0)
+        return
+    method_index = find_authorized_method(order, authorization)
+    if method_index is None or not _is_request_recent(order, mailbox.context.env.now_ms()):
+        return
+    assert order.request is not None, "a quote answers a question"
+    if "stops" in order.request:
+        _order_pickup_route(mailbox, thread_id, order, authorization, method_index)
+    else:
+        place_order(mailbox, thread_id, order, method_index)
+
+
+def _is_request_recent(order: OrderState, now_ms: int) -> bool:
+    """Return whether the price limit is still valid. Later quotes need the buyer's confirmation."""
+    request = next(event.message for event in reversed(order.history) if event.kind is OrderEventKind.REQUEST_QUOTE)
+    return now_ms - request.sent_at_ms <= PRICE_LIMIT_TTL_MS
+
+
+def find_authorized_method(order: OrderState, authorization: PriceLimitRow) -> int | None:
+    """Return the index of the shipping method with which the quote meets the price limit, or None."""
+    if order.status is not OrderStatus.QUOTED or order.quote is None or order.request is None:
+        return None
+    if GROUP_BUY in order.request:
+        is_authorized = order.currency == authorization.currency and group_buys.is_quote_within_limit(
+            order.request, order.quote, authorization.max_total_minor
+        )
+        return 0 if is_authorized else None
+    if order.quote.get("lacks") or not quote_matches_request(order.quote, order.request):
+        return None
+    method_index = find_shipping_method(
+        order, authorization.shipping_method, can_ship=_has_shipping_address(order, authorization)
+    )
+    if method_index is None or order.currency != authorization.currency:
+        return None
+    return (
+        method_index
+        if compute_quote_total(order.quote, method_index).total_minor <= authorization.max_total_minor
+        else None
+    )
+
+
+def is_waiting_for_stops(order: OrderState, authorization: PriceLimitRow) -> bool:
+    """Return whether a pickup route will be ordered automatically once all its sellers respond."""
+    return "stops" in (order.request or {}) and find_authorized_method(order, authorization) is not None
+
+
+def _order_pickup_route(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, authorization: PriceLimitRow, method_index: int
+) -> None:
+    """Order a pickup route once all its sellers respond; request a new quote if any dropped out."""
+    assert order.request is not None, "a quote answers a question"
+    sibling_orders = [
+        row for row in mailbox.tx.orders.list_by_cart(authorization.cart_id) if row.thread_id != thread_id
+    ]
+    if any(row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED) for row in sibling_orders):
+        return  # called again when the last one responds
+    ready = {row.member_id: row.number for row in sibling_orders if row.number and row.status != OrderStatus.CANCELLED}
+    stops = [[member_id, grams] for member_id, grams in order.request["stops"] if member_id in ready]
+    if len(stops) == len(order.request["stops"]):
+        pickups = [[member_id, ready[member_id]] for member_id, _ in stops]
+        place_order(mailbox, thread_id, order, method_index, {"pickups": pickups})
+    elif stops:
+        _send_event(mailbox, thread_id, order, {**order.request, "stops": stops})
+    else:
+        _send_event(
+            mailbox, thread_id, order, {"step": OrderEventKind.CANCEL.value, "why": "Nothing is left to be fetched."}
+        )
+
+
+def _send_event(mailbox: MessageBox, thread_id: bytes, order: OrderState, body: Mapping[str, Any]) -> None:
+    mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[order.seller], seat=order.buyer[-1])
+
+
+def place_order(
+    mailbox: MessageBox,
+    thread_id: bytes,
+    order: OrderState,
+    method_index: int,
+    extra_fields: Mapping[str, Any] | None = None,
+) -> DirectMessage:
+    """Place the quoted order with one of its shipping methods and the stored customer data.
+
+    Raises InvalidInputError for an unusable method, or ProtocolError if *extra_fields* is malformed.
+    """
+    if order.quote is None or type(method_index) is not int or not 0 <= method_index < len(order.quote["delivery"]):
+        raise InvalidInputError("There is no quote with this way of delivery.")
+    authorization, method = mailbox.tx.orders.get_price_limit(thread_id), order.quote["delivery"][method_index]
+    if method["way"] != ShippingKind.PICKUP and not _has_shipping_address(order, authorization):
+        raise InvalidInputError(
+            "The shop has no address to send it to. Fetch it, or order anew and say where it shall go."
+        )
+    body = {
+        "quote": order.quote_id,
+        "total_minor": compute_quote_total(order.quote, method_index).total_minor,
+        **(extra_fields or {}),
+        "delivery": method_index,
+        "step": OrderEventKind.PLACE_ORDER.value,
+    }
+    events.parse_event_kind(body)
+    if authorization is not None and authorization.pickup_member_id is not None:
+        body["fetched_by"] = authorization.pickup_member_id
+    private = {} if authorization is None else json.loads(authorization.private)
+    if method["way"] == ShippingKind.PICKUP and "vat_id" not in private:  # business invoices need the full address
+        private = {name: value for name, value in private.items() if name in PICKUP_CONTACT_FIELDS}
+    return mailbox.send(
+        events.ORDER_MESSAGE_KIND,
+        body,
+        thread_id=thread_id,
+        to=[order.seller],
+        seat=order.buyer[-1],
+        private=private or None,
+    )
+
+
+def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True) -> int | None:
+    """Return the index of the named shipping method, or the default described in `PriceLimit`.
+
+    The seller controls the order of methods, so it implies no preference. Without *can_ship*, only pickup is
+    considered.
+    """
+    assert order.quote is not None, "ways of delivery stand in the quote"
+    methods = [
+        (method_index, method)
+        for method_index, method in enumerate(order.quote["delivery"])
+        if can_ship or method["way"] == ShippingKind.PICKUP.value
+    ]
+    if name:
+        return next((method_index for method_index, method in methods if method["name"] == name), None)
+    ranked = sorted(
+        methods,
+        key=lambda candidate: (candidate[1]["way"] == ShippingKind.PICKUP, candidate[1]["fee_minor"], candidate[0]),
+    )
+    return ranked[0][0] if ranked else None
+
+
+def _has_shipping_address(order: OrderState, authorization: PriceLimitRow | None) -> bool:
+    """Return whether goods can be shipped: members have a profile, guests must give an address."""
+    return not order.buyer[-1] or (authorization is not None and bool(json.loads(authorization.private).get("address")))

@@ -1,0 +1,110 @@
+"""Storefront commissions, recorded by both the seller and the storefront.
+
+The rate is part of the signed quote, and the amount follows from the order's state. If the storefront's node did not
+place the order, the seller sends it a message on each change.
+"""
+
+from __future__ import annotations
+
+from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders import commissions
+from coopnode.protocol.orders.commissions import COMMISSION
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.treasury import sales
+from coopnode.protocol.treasury.sales import FULFILLED_STATUSES
+from coopnode.sales.orders import turnover
+from coopnode.storage.tables.storefronts import CommissionRow
+
+
+def record_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Store an order's commission if this member earns or owes it."""
+    commission = _get_commission(order, thread_id)
+    if commission is not None and mailbox.context.member_id in (commission.seller, commission.curator):
+        mailbox.tx.storefronts.save_commission(commission)
+
+
+def report_commission(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """As the seller, send the commission to the storefront unless its node placed the order.
+
+    Centrally billed commissions are always sent, because both accounts are derived from these messages.
+    """
+    commission = _get_commission(order, thread_id)
+    if commission is None or (commission.curator == get_party_member_id(order.buyer) and not commission.on_statement):
+        return
+    body = {
+        "order": thread_id,
+        "number": commission.order_number,
+        "storefront": commission.storefront,
+        "currency": commission.currency,
+        "amount_minor": commission.amount_minor,
+        "due": commission.is_due,
+        **({"on_bill": True} if commission.on_statement else {}),
+    }
+    commission_thread_id = commissions.derive_commission_thread_id(thread_id)
+    sent = mailbox.load_thread(commission_thread_id).by_author.get(messages.make_party_id(commission.seller), ())
+    if not sent or sent[-1].body != body:
+        mailbox.send(COMMISSION, body, thread_id=commission_thread_id, to=[messages.make_party_id(commission.curator)])
+
+
+def _get_commission(order: OrderState, thread_id: bytes) -> CommissionRow | None:
+    """Return an order's commission, or None if there is none or the order is not yet accepted."""
+    recipient = (order.quote or {}).get("commission")
+    if recipient is None or not order.number:
+        return None
+    return CommissionRow(
+        get_party_member_id(order.seller),
+        thread_id,
+        recipient["member"],
+        recipient["storefront"],
+        order.number,
+        order.currency,
+        commissions.calculate_commission_minor(order),
+        order.status in FULFILLED_STATUSES,
+        order.history[-1].message.sent_at_ms,
+        on_statement=bool(recipient.get("on_bill")),
+    )
+
+
+# Messages from sellers
+
+
+def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
+    """Reject a message that is not from one seller to one storefront about one order."""
+    if len(message.recipients) != 1 or (first is not None and first.author != message.author):
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "what a storefront gets is said by the owner that owes it")
+    commissions.check_commission(message.body, message.thread_id)
+
+
+def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Store the seller's latest report and, on both sides, the centrally billed amounts."""
+    thread = mailbox.load_thread(thread_id)
+    if thread.first_message is None:
+        return
+    messages = [
+        message for message in thread.by_author.get(thread.first_message.author, ()) if message.kind == COMMISSION
+    ]
+    turnover.save_sales(mailbox, thread_id, sales.derive_commission_sales(thread_id, messages))
+    if not messages or get_party_member_id(thread.first_message.recipients[0]) != mailbox.context.member_id:
+        return
+    latest, body = messages[-1], messages[-1].body
+    mailbox.tx.storefronts.save_commission(
+        CommissionRow(
+            latest.member_id,
+            body["order"],
+            mailbox.context.member_id,
+            body["storefront"],
+            body["number"],
+            body["currency"],
+            body["amount_minor"],
+            body["due"],
+            latest.sent_at_ms,
+            on_statement=body.get("on_bill", False),
+        )
+    )
+
+
+MESSAGE_HANDLERS[COMMISSION] = MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: False)

@@ -1,0 +1,200 @@
+"""Message handler for orders: update the order index and trigger automatic actions.
+
+When a guest on this node buys from the node's own member, both sides are local and each is handled separately.
+"""
+
+from __future__ import annotations
+
+import logging
+
+from coopnode.core.publisher import RESTORED_AT_KEY
+from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.messaging.messages import DirectMessage, get_party_member_id
+from coopnode.protocol.orders import events, transitions
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.transitions import OrderSide, OrderStatus
+from coopnode.sales.cart import guest_retention
+from coopnode.sales.group_buys import queries as group_buy_queries
+from coopnode.sales.group_buys import service as group_buy_service
+from coopnode.sales.orders import buyer, commissions, notifications, reservations, seller, turnover
+from coopnode.sales.orders.loading import load_customer as load_customer
+from coopnode.sales.orders.loading import reduce_thread as reduce_thread  # re-exported
+from coopnode.storage.tables.messages import MAX_INT64
+from coopnode.storage.tables.orders import GUEST_SIDE, OrderRow
+
+log = logging.getLogger(__name__)
+MAX_TITLE_CHARS = 80
+GAP_TIMEOUT_MS = 10 * 60 * 1000
+"""A message still missing this long after its successor arrived is considered lost locally."""
+MAX_MESSAGES_PER_SIDE = 500
+"""Bounded because each new message replays the whole thread."""
+
+
+def validate_order_message(message: DirectMessage, first: DirectMessage | None) -> None:
+    """Reject a message that is not between the order's buyer and seller, or is over the quota."""
+    if len(message.recipients) != 1:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order is between a buyer and one owner of goods")
+    if message.number >= MAX_MESSAGES_PER_SIDE:
+        raise ProtocolError(RejectionReason.QUOTA, f"an order has at most {MAX_MESSAGES_PER_SIDE} letters of each side")
+    if first is not None and first.parties != message.parties:
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "the order is between two others")
+
+
+def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
+    """Index an order and take any automatic action, or defer it to the periodic task."""
+    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    thread = mailbox.load_thread(thread_id)
+    order = reduce_thread(thread)
+    if order is None:
+        tx.orders.defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
+        return
+    sides = [
+        (side, get_party_member_id(counterparty))
+        for side, party, counterparty in (
+            (OrderSide.SELLER, order.seller, order.buyer),
+            (OrderSide.BUYER, order.buyer, order.seller),
+        )
+        if get_party_member_id(party) == context.member_id
+    ]
+    for side, member_id in sides:
+        _index_order(mailbox, thread_id, order, side, member_id)
+    turnover.record_order_sales(mailbox, thread_id, order, thread)
+    commissions.record_commission(mailbox, thread_id, order)
+    # Defer selling until a peer has confirmed that this node's stock is not stale.
+    is_seller = any(side is OrderSide.SELLER for side, _ in sides)
+    if (
+        thread.has_gaps
+        or thread_id in mailbox.recovered_threads
+        or not mailbox.can_auto_reply
+        or (is_seller and not context.publisher.is_up_to_date)
+    ):
+        tx.orders.defer(thread_id, now_ms, recovered_seq=mailbox.recovered_threads.get(thread_id))
+        return
+    recovered = tx.orders.pop_deferred(thread_id)
+    if recovered is not None and is_seller:
+        restored_ms = tx.meta.get_int(RESTORED_AT_KEY)
+        before, after = (
+            reduce_thread(mailbox.load_thread(thread_id, restored_ms, count)) for count in (recovered, MAX_INT64)
+        )
+        reservations.reconcile_after_restore(mailbox, thread_id, before, after)
+    for side, _ in sides:
+        try:
+            advance = seller.advance_seller_order if side is OrderSide.SELLER else buyer.advance_buyer_order
+            advance(mailbox, thread_id, order)
+            if side is OrderSide.BUYER:
+                group_buy_service.handle_bulk_order(mailbox, order)
+        except ProtocolError as error:  # the thread is full; do not block other orders
+            log.warning("order %s is left as it is: %s", thread_id.hex(), error.detail)
+
+
+def get_next_action(order: OrderState, side: OrderSide) -> str:
+    """Return the event that a side is expected to send next, or ""."""
+    if side is OrderSide.BUYER:
+        if order.status is OrderStatus.QUOTED:
+            return events.OrderEventKind.PLACE_ORDER
+        return events.OrderEventKind.RECEIVE if order.status is OrderStatus.SHIPPED else ""
+    if any(line.returning for line in order.lines):
+        return events.OrderEventKind.RECEIVE_RETURN
+    if order.dispute and not _has_replied_to_dispute(order):
+        return events.OrderEventKind.COMMENT
+    if order.reported_paid_minor > order.paid_minor:
+        return events.OrderEventKind.CONFIRM_PAYMENT
+    if order.balance_due_minor < 0 and events.OrderEventKind.REFUND in transitions.get_allowed_events(
+        side, order.status
+    ):
+        return events.OrderEventKind.REFUND
+    return {
+        OrderStatus.ORDERED: events.OrderEventKind.ACCEPT.value,
+        OrderStatus.ACCEPTED: events.OrderEventKind.SHIPMENT.value,
+    }.get(order.status, "")
+
+
+def _has_replied_to_dispute(order: OrderState) -> bool:
+    """Return whether the seller has commented since the latest dispute."""
+    for event in reversed(order.history):
+        if event.reason is None and event.kind is events.OrderEventKind.DISPUTE:
+            return False
+        if event.reason is None and event.side is OrderSide.SELLER and event.kind is events.OrderEventKind.COMMENT:
+            return True
+    return False
+
+
+def _index_order(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, side: OrderSide, counterparty: bytes
+) -> None:
+    tx, now_ms = mailbox.tx, mailbox.context.env.now_ms()
+    side_name = GUEST_SIDE if side is OrderSide.BUYER and order.buyer[-1] == buyer.GUEST_SEAT else side.value
+    previous, authorization = tx.orders.get(thread_id, side_name), tx.orders.get_price_limit(thread_id)
+    checkout_id = authorization.cart_id if authorization is not None else None if previous is None else previous.cart_id
+    group_buy_checkout_id = group_buy_queries.get_group_buy_checkout_id(order, side)
+    titles = [line.quoted["title"] for line in order.lines]
+    if not titles and order.request is not None:
+        titles = [sku for sku, _ in order.request["items"]]
+    customer = load_customer(mailbox, order)
+    notified_count = notifications.queue_order_notifications(
+        mailbox,
+        thread_id,
+        order,
+        side_name,
+        0 if previous is None else previous.notified_count,
+        checkout_id=checkout_id,
+    )
+    tx.orders.save(
+        OrderRow(
+            thread_id,
+            side_name,
+            counterparty,
+            order.status.value,
+            order.number,
+            ", ".join(titles)[:MAX_TITLE_CHARS],
+            order.total.total_minor,
+            order.currency,
+            get_next_action(order, side),
+            now_ms if previous is None else previous.created_at_ms,
+            tx.messages.get_last_activity_ms(thread_id),
+            group_buy_checkout_id or (checkout_id if side is OrderSide.BUYER else None),
+            customer.get("name", "") if side is OrderSide.SELLER else "",
+            order.buyer[-1] != 0,
+            notified_count,
+        )
+    )
+    if side is OrderSide.BUYER and previous is not None and previous.status != order.status and checkout_id is not None:
+        for row in tx.orders.list_by_cart(checkout_id):  # a pickup route order waits for the orders at all its stops
+            if row.thread_id != thread_id and row.status == OrderStatus.QUOTED:
+                mailbox.dispatch(events.ORDER_MESSAGE_KIND, row.thread_id)
+
+
+def run_order_tasks(mailbox: MessageBox) -> None:
+    """Run periodic order tasks: purge expired data, publish accounts and retry deferred orders."""
+    guest_retention.purge_expired_guests(mailbox)
+    reservations.purge_cooldowns(mailbox)
+    notifications.purge_notifications(mailbox)
+    if not mailbox.can_auto_reply:
+        return
+    turnover.publish_accounts(mailbox)
+    group_buy_service.advance_group_buys(mailbox)
+    cutoff_ms = mailbox.context.env.now_ms() - GAP_TIMEOUT_MS
+    for deferred in mailbox.tx.orders.list_deferred():
+        if deferred.since_ms < cutoff_ms and mailbox.load_thread(deferred.thread_id).has_gaps:
+            messages = map(messages_module.decode_direct_message, mailbox.tx.messages.list_thread(deferred.thread_id))
+            authors = {get_party_member_id(message.author) for message in messages}
+            for member_id in authors - {mailbox.context.member_id} or authors:
+                mailbox.context.publisher.report_data_loss(mailbox.tx, member_id)
+        handle_order_thread(mailbox, deferred.thread_id)
+
+
+def should_resend(message: DirectMessage) -> bool:
+    """Return whether to resend an event after a restore. Automatic events are regenerated instead."""
+    body = message.body
+    return (
+        body.get("step") != events.OrderEventKind.QUOTE
+        and body.get("why") not in seller.AUTOMATIC_MESSAGES | group_buy_service.AUTOMATIC_MESSAGES
+    )
+
+
+MESSAGE_HANDLERS[events.ORDER_MESSAGE_KIND] = MessageHandler(
+    validate_order_message, handle_order_thread, run_order_tasks, should_resend
+)

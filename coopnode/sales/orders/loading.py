@@ -1,0 +1,37 @@
+"""Load an order and its customer data from a message thread.
+
+Signed content is permanent, so erasable data is kept in the messages' private parts.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from coopnode.p2p.messaging.mailbox import MessageBox, MessageThread
+from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.models import OrderState
+
+
+def reduce_thread(thread: MessageThread) -> OrderState | None:
+    """Return a thread's order, or None while its first message is missing."""
+    if thread.first_message is None:
+        return None
+    buyer, seller = thread.first_message.author, thread.first_message.recipients[0]
+    messages = messages_module.merge_messages(thread.by_author.get(seller, ()), thread.by_author.get(buyer, ()))
+    return order_reducer.reduce_order(messages) if messages else None
+
+
+def load_customer(mailbox: MessageBox, order: OrderState) -> dict[str, Any]:
+    """Return the order's customer data; {} if there is none or it was erased."""
+    customer: dict[str, Any] = {}
+    for event in order.history:
+        if event.message.private_hash is not None:
+            stored = mailbox.tx.messages.get(event.message.message_id)
+            customer |= {} if stored is None else messages_module.decode_private_part(event.message, stored.private)
+    return customer
+
+
+def get_buyer_vat_id(mailbox: MessageBox, order: OrderState) -> str:
+    """Return the buyer's VAT ID, or "". Older messages carry it in the signed body."""
+    return str(load_customer(mailbox, order).get("vat_id", (order.request or {}).get("vat_id", "")))

@@ -1,0 +1,46 @@
+"""Gapless numbering for orders, and for invoices and credit notes together.
+
+A number is allocated within the transaction. A database restored from backup has a stale counter, so it starts a new
+series ("2027-3-00001") based on the store generation. Recovered messages advance the counter of the original series.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime
+
+from coopnode.core.publisher import RESTORE_EPOCH_KEY
+from coopnode.protocol.orders.models import OrderState
+from coopnode.storage import Transaction
+
+ORDER_SERIES, INVOICE_SERIES = "order", "invoice"
+_NUMBER_PATTERN = re.compile(r"([0-9]{4})-([0-9]{5,12})$")
+
+
+def allocate_number(tx: Transaction, series: str, now_ms: int) -> str:
+    """Allocate the next number of a series, such as "2027-00001"."""
+    year, generation = datetime.fromtimestamp(now_ms / 1_000, UTC).year, tx.meta.get_int(RESTORE_EPOCH_KEY)
+    key, prefix = (
+        (f"{_counter_key(series, year)} {generation}", f"{year}-{generation}")
+        if generation
+        else (_counter_key(series, year), f"{year}")
+    )
+    number = tx.meta.get_int(key) + 1
+    tx.meta.set_int(key, number)
+    return f"{prefix}-{number:05}"
+
+
+def advance_counters(tx: Transaction, order: OrderState) -> None:
+    """Advance the counters past the numbers used in an order that this node sold."""
+    used = {
+        ORDER_SERIES: [order.number],
+        INVOICE_SERIES: [invoice.number for invoice in (*order.invoices, *order.credit_notes)],
+    }
+    for series, numbers in used.items():
+        for year, number in (match.groups() for match in map(_NUMBER_PATTERN.search, numbers) if match):
+            if tx.meta.get_int(_counter_key(series, int(year))) < int(number):
+                tx.meta.set_int(_counter_key(series, int(year)), int(number))
+
+
+def _counter_key(series: str, year: int) -> str:
+    return f"number {series} {year}"

@@ -1,0 +1,84 @@
+"""Export an order record as a file, and verify such a file on any member's node.
+
+A guest's order may be stored on only one node. The file gives the guest an independent copy of what both parties
+signed.
+"""
+
+from __future__ import annotations
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
+from coopnode.core.consensus import state_proofs
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
+from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.protocol.orders import order_proof
+from coopnode.protocol.orders.models import EventBody
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.orders import labels, views
+from coopnode.storage import Transaction
+
+
+def export_order_record(tx: Transaction, membership: CoopMembership, thread_id: bytes) -> bytes:
+    """Return an order with its proofs, without the buyer's name and address."""
+    messages = [messages_module.decode_direct_message(data) for data in tx.messages.list_thread(thread_id)]
+    members = sorted({get_party_member_id(party) for message in messages for party in message.parties})
+    receipts = [
+        receipt
+        for sent in messages
+        for member_id in members
+        if member_id != sent.member_id and (receipt := tx.messages.get_receipt(sent.message_id, member_id)) is not None
+    ]
+    state_proof = state_proofs.build_state_proof(tx, membership, [MEMBER_PREFIX + party_id for party_id in members])
+    return order_proof.encode_order_proof([sent.signed.to_bytes() for sent in messages], receipts, state_proof)
+
+
+def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data: bytes) -> Json:
+    """Verify an order record and return its contents. Raises InvalidInputError."""
+    try:
+        proof = order_proof.verify_order_proof(data, membership.coop_id)
+    except ProtocolError as error:
+        raise InvalidInputError(f"This is no order that was signed in this co-op: {error.detail}.") from error
+    order = proof.order
+    seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
+    return {
+        "thread": proof.thread_id.hex(),
+        "status": order.status.value,
+        "number": order.number,
+        "seller": {"member": seller.hex(), "member_name": catalog.get_member_name(seller)},
+        "buyer": {
+            "member": buyer.hex(),
+            "member_name": catalog.get_member_name(buyer),
+            "is_guest": order.buyer[-1] != 0,
+        },
+        "lines": [
+            {
+                "title": line.quoted["title"],
+                "packs": order.get_billable_quantity(line),
+                "amount": _serialize_line_total(order.currency, line.quoted, order.get_billable_quantity(line)),
+            }
+            for line in order.lines
+        ],
+        "delivery": {"name": method["name"], "fee": views.serialize_money(method["fee_minor"], order.currency)}
+        if (method := order.shipping_method) is not None and order.has_shipping_fee and method["fee_minor"]
+        else None,
+        "total": views.serialize_money(order.total.total_minor, order.currency),
+        "paid": views.serialize_money(order.paid_minor, order.currency),
+        "history": [
+            {
+                "is_seller": event.side is OrderSide.SELLER,
+                "said": labels.describe_event(order, event),
+                "text": labels.get_event_text(event),
+                "sent_ms": event.message.sent_at_ms,
+                "received_ms": proof.received_ms.get(event.message.message_id),
+            }
+            for event in order.history
+        ],
+    }
+
+
+def _serialize_line_total(currency: str, quoted: EventBody, quantity: int) -> Json | None:
+    return views.serialize_money(quoted["each_minor"] * quantity, currency)

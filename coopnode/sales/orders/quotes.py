@@ -1,0 +1,209 @@
+"""Compute quotes: line prices and shipping options.
+
+Reads the seller's records only; nothing is reserved or signed. Any item that cannot be supplied as requested is listed
+in `lacks` with the reason.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.search.seller_signals import compute_distance_m
+from coopnode.catalog.shipping_terms import ShippingTerms
+from coopnode.protocol.catalog import discounts
+from coopnode.protocol.catalog.discounts import DiscountBuyer
+from coopnode.protocol.limits import MAX_SHIPPING_METHODS
+from coopnode.protocol.orders.events import ShippingKind
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.invoices import tax_ids
+
+QuoteFields = dict[str, Any]
+PICKUP_METHOD_NAME = "pick-up"
+"""The name of the pickup shipping method."""
+AvailabilityLookup = Callable[[str], int | None]
+"""Maps a SKU to its available quantity, or None if stock is not tracked."""
+
+UNKNOWN_SKU, NO_PRICE, SOLD_OUT, LIMITED_STOCK, MINIMUM_QUANTITY, OTHER_CURRENCY = (
+    "unknown",
+    "no_price",
+    "sold_out",
+    "fewer",
+    "at_least",
+    "other_currency",
+)
+"""Reasons why a line differs from the request."""
+
+
+@dataclass(frozen=True, slots=True)
+class QuoteDraft:
+    """The part of a request that can be supplied. Without lines there is nothing to quote."""
+
+    currency: str
+    lines: tuple[QuoteFields, ...]
+    unavailable: tuple[tuple[str, str], ...]
+    shipping_methods: tuple[QuoteFields, ...]
+    commission: QuoteFields | None = None
+    """The storefront that earns the lines' commissions."""
+    exemption_category: str = ""
+    """UNCL 5305 category if the buyer pays no tax; otherwise ""."""
+
+    def to_body(self, until_ms: int, reserved_until_ms: int | None) -> QuoteFields:
+        """Return the body of the QUOTE event."""
+        body: QuoteFields = {
+            "step": "quote",
+            "currency": self.currency,
+            "lines": list(self.lines),
+            "delivery": list(self.shipping_methods),
+            "until_ms": until_ms,
+        }
+        if reserved_until_ms is not None:
+            body["held_ms"] = reserved_until_ms
+        if self.commission is not None:
+            body["commission"] = self.commission
+        if self.exemption_category == tax_ids.EXPORT:
+            body["export"] = True
+        elif self.exemption_category:
+            body["untaxed"] = self.exemption_category
+        if self.unavailable:
+            body["lacks"] = [list(item) for item in self.unavailable]
+        return body
+
+
+def compute_quote(
+    terms: SellerTerms,
+    request: Mapping[str, Any],
+    get_available: AvailabilityLookup,
+    buyer: DiscountBuyer | None = None,
+) -> QuoteDraft:
+    """Price the body of a REQUEST_QUOTE event. *buyer* is None for a guest."""
+    rules = [] if buyer is None else terms.list_discounts()
+    referral = _get_referral(request, buyer)
+    lines: list[QuoteFields] = []
+    unavailable: list[tuple[str, str]] = []
+    currency = ""
+    for sku, quantity in _merge_items(request["items"]).items():
+        listing = terms.get_listing(sku)
+        if listing is None:
+            unavailable.append((sku, UNKNOWN_SKU))
+        elif "price_minor" not in listing:
+            unavailable.append((sku, NO_PRICE))
+        elif currency and listing["currency"] != currency:
+            unavailable.append((sku, OTHER_CURRENCY))
+        else:
+            min_quantity, available = listing.get("minimum", 1), get_available(sku)
+            if quantity < min_quantity:
+                quantity = min_quantity
+                unavailable.append((sku, MINIMUM_QUANTITY))
+            if available is not None and available < quantity:
+                unavailable.append((sku, LIMITED_STOCK if available >= min_quantity else SOLD_OUT))
+                quantity = available
+            if quantity >= min_quantity:
+                currency = listing["currency"]
+                line = _build_line(sku, listing, quantity)
+                if buyer is not None:
+                    line |= _get_discount_fields(
+                        discounts.calculate_price(rules, buyer, sku, listing, quantity, terms.now_ms), listing
+                    )
+                if referral is not None and (rate_bp := terms.get_commission_bp(referral["member"], sku, listing)):
+                    line["commission_bp"] = rate_bp
+                lines.append(line)
+    commission = referral if any("commission_bp" in quoted for quoted in lines) else None
+    return QuoteDraft(
+        currency,
+        tuple(lines),
+        tuple(unavailable),
+        tuple(_list_shipping_methods(terms, request, lines, currency)),
+        commission,
+    )
+
+
+def _get_referral(request: Mapping[str, Any], buyer: DiscountBuyer | None) -> QuoteFields | None:
+    """Return the referring storefront. A member earns no commission on its own purchases."""
+    referral = request.get("via")
+    if referral is None or (buyer is not None and buyer.member_id == referral["member"]):
+        return None
+    return {name: referral[name] for name in ("member", "storefront")}
+
+
+def _merge_items(items: list[list[Any]]) -> dict[str, int]:
+    """Return quantities by SKU, merging duplicates."""
+    quantities: defaultdict[str, int] = defaultdict(int)
+    for sku, quantity in items:
+        quantities[sku] += quantity
+    return quantities
+
+
+def _build_line(sku: str, listing: Mapping[str, Any], quantity: int) -> QuoteFields:
+    min_quantity, unit_price_minor = 1, listing["price_minor"]
+    for tier_quantity, price_minor in listing.get("price_steps", ()):
+        if quantity >= tier_quantity:
+            min_quantity, unit_price_minor = tier_quantity, price_minor
+    line = {"sku": sku, "title": listing["title"], "packs": quantity, "each_minor": unit_price_minor}
+    if unit_price_minor < listing["price_minor"]:
+        line |= {"list_minor": listing["price_minor"], "why": [f"{min_quantity} or more"]}
+    copied_fields = ("gtin", "pack_milli", "tax_bp", "tax_included", "unit", "weight_g")
+    return line | {name: listing[name] for name in copied_fields if name in listing}
+
+
+def _get_discount_fields(price: discounts.DiscountedPrice, listing: Mapping[str, Any]) -> QuoteFields:
+    """Return the line fields for a member discount; {} if there is none."""
+    if not price.rule_name:
+        return {}
+    return {"each_minor": price.unit_price_minor, "list_minor": listing["price_minor"], "why": [price.rule_name]}
+
+
+# Shipping
+
+
+def _list_shipping_methods(
+    terms: SellerTerms, request: Mapping[str, Any], lines: list[QuoteFields], currency: str
+) -> list[QuoteFields]:
+    """Return the available shipping methods, cheapest first, with pickup last."""
+    if not lines:
+        return []
+    profile = terms.get_profile()
+    goods_minor = sum(line["each_minor"] * line["packs"] for line in lines)
+    distance = _get_distance_m(request.get("place"), profile.get("place"))
+    methods = [
+        _build_shipping_method(shipping_terms, goods_minor, lines)
+        for shipping_terms in terms.list_shipping_methods()
+        if shipping_terms.currency == currency
+        and goods_minor >= shipping_terms.minimum_minor
+        and shipping_terms.can_ship_to(distance, request.get("country", ""), profile.get("country", ""))
+    ]
+    methods.sort(key=lambda method: (method["fee_minor"], method["name"]))
+    pickup: QuoteFields = {"name": PICKUP_METHOD_NAME, "way": ShippingKind.PICKUP.value, "fee_minor": 0}
+    location = profile.get("address") or profile.get("name", "")
+    return [*methods[: MAX_SHIPPING_METHODS - 1], pickup | ({"where": location} if location else {})]
+
+
+def _build_shipping_method(shipping_terms: ShippingTerms, goods_minor: int, lines: list[QuoteFields]) -> QuoteFields:
+    is_free = shipping_terms.free_from_minor is not None and goods_minor >= shipping_terms.free_from_minor
+    method: QuoteFields = {
+        "name": shipping_terms.name or "delivery",
+        "way": ShippingKind.SHIP.value,
+        "fee_minor": 0 if is_free else shipping_terms.fee_minor,
+    }
+    if shipping_terms.days is not None:
+        method["days"] = list(shipping_terms.days)
+    tax_bp = _get_main_tax_rate(lines)
+    return method if tax_bp is None else method | {"tax_bp": tax_bp}
+
+
+def _get_main_tax_rate(lines: list[QuoteFields]) -> int | None:
+    """Return the rate with the largest subtotal. Shipping is taxed at the same rate as the goods."""
+    by_rate: defaultdict[int, int] = defaultdict(int)
+    for line in lines:
+        if "tax_bp" in line:
+            by_rate[line["tax_bp"]] += line["each_minor"] * line["packs"]
+    return max(by_rate, key=lambda rate: (by_rate[rate], rate)) if by_rate else None
+
+
+def _get_distance_m(buyer: Mapping[str, int] | None, seller: Mapping[str, int] | None) -> int | None:
+    if buyer is None or seller is None:
+        return None
+    return compute_distance_m(SearchLocation(buyer["lat_e7"], buyer["lon_e7"]), (seller["lat_e7"], seller["lon_e7"]))

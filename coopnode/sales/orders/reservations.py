@@ -1,0 +1,211 @@
+"""Stock reservations for orders.
+
+Stock is reserved while a quote is valid, deducted on sale and returned on cancellation. Reservations are derived from
+the order's state, so updates are idempotent. The single writer thread prevents overselling.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import STOCK
+from coopnode.protocol.orders.models import EventBody, OrderState
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import ReservationRow
+
+RESERVATION_TTL_MS = 20 * 60 * 1000
+"""How long a quote reserves its stock."""
+RESERVATION_COOLDOWN_MS = 24 * 3600 * 1000
+"""After a reservation expires, the same buyer must wait this long to reserve the SKU again."""
+GUEST_REQUESTER = b"guests"
+"""Guests cannot be told apart, so they count as one requester."""
+MAX_TIME_MS = 2**53
+DEFAULT_LOCATION = ""
+"""The stock location that fulfills orders."""
+
+
+def get_available_quantity(
+    tx: Transaction, context: NodeContext, terms: SellerTerms, sku: str, thread_id: bytes
+) -> int | None:
+    """Return the quantity available to an order, or None if stock is not tracked."""
+    stock = terms.get_stock(sku)
+    if "quantity_milli" not in stock:
+        return None if stock.get("available", True) else 0
+    reserved_milli = (
+        tx.orders.get_reserved_milli(sku, DEFAULT_LOCATION, context.env.now_ms(), exclude_thread_id=thread_id)
+        if terms.is_own
+        else 0
+    )
+    return int(max(0, stock["quantity_milli"] - reserved_milli) // 1_000)
+
+
+def reserve_for_quote(
+    mailbox: MessageBox, thread_id: bytes, order: OrderState, lines: Iterable[EventBody]
+) -> int | None:
+    """Record a quote's reservation and return its expiry time, or None if nothing is reserved.
+
+    To prevent hoarding, all quotes together can reserve at most half of a SKU's stock (or one unit), and a requester
+    who does not order can reserve a SKU only once per RESERVATION_COOLDOWN_MS.
+    """
+    tx, context, now_ms = mailbox.tx, mailbox.context, mailbox.context.env.now_ms()
+    terms, requester, expires_at_ms = (
+        SellerTerms(tx, context, context.member_id),
+        _get_requester(order),
+        now_ms + RESERVATION_TTL_MS,
+    )
+    requested = _sum_quantities_milli(lines)
+    for sku, quantity_milli in requested.items():
+        stock = terms.get_stock(sku)
+        if "quantity_milli" not in stock:
+            continue
+        quoted_milli = tx.orders.get_reserved_milli(
+            sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id, before_ms=MAX_TIME_MS
+        )
+        stock_milli = (
+            stock["quantity_milli"]
+            - tx.orders.get_reserved_milli(sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=thread_id)
+            + quoted_milli
+        )
+        if quoted_milli + quantity_milli > max(stock_milli // 2, 1_000):
+            return None
+        previous_expiry_ms = tx.orders.get_quote_reservation_expiry_ms(requester, sku)
+        if (
+            previous_expiry_ms is not None
+            and previous_expiry_ms <= now_ms < previous_expiry_ms + RESERVATION_COOLDOWN_MS
+        ):
+            return None
+        if (
+            previous_expiry_ms is not None and previous_expiry_ms > now_ms
+        ):  # asking again does not extend the reservation
+            expires_at_ms = min(expires_at_ms, previous_expiry_ms)
+    for sku in requested:
+        tx.orders.set_quote_reservation_expiry(requester, sku, expires_at_ms)
+    return expires_at_ms
+
+
+def has_quote_reservations(mailbox: MessageBox, skus: Iterable[str]) -> bool:
+    """Return whether quotes are temporarily reserving any of these SKUs."""
+    now_ms = mailbox.context.env.now_ms()
+    return any(
+        mailbox.tx.orders.get_reserved_milli(
+            sku, DEFAULT_LOCATION, now_ms, exclude_thread_id=b"", before_ms=MAX_TIME_MS
+        )
+        for sku in skus
+    )
+
+
+def clear_cooldown(mailbox: MessageBox, order: OrderState) -> None:
+    """Let a buyer who has placed an order reserve its SKUs again."""
+    for sku in _get_quoted_quantities(order):
+        mailbox.tx.orders.set_quote_reservation_expiry(_get_requester(order), sku, None)
+
+
+def purge_cooldowns(mailbox: MessageBox) -> None:
+    """Delete expired reservation cooldowns."""
+    mailbox.tx.orders.prune_quote_reservations(mailbox.context.env.now_ms() - RESERVATION_COOLDOWN_MS)
+
+
+def _get_requester(order: OrderState) -> bytes:
+    return GUEST_REQUESTER if order.buyer[-1] else order.buyer
+
+
+def reconcile_after_restore(
+    mailbox: MessageBox, thread_id: bytes, before: OrderState | None, after: OrderState | None
+) -> None:
+    """Update an order's recorded deductions for messages recovered after a restore.
+
+    *before* and *after* are the order as of the restore, without and with those messages. The stock itself was
+    recovered from peers and already reflects them.
+    """
+    sold_before, sold_after = ({} if state is None else _get_sold_quantities(state) for state in (before, after))
+    deducted = {
+        reservation.sku: reservation.quantity_milli
+        for reservation in mailbox.tx.orders.list_reservations(thread_id)
+        if not reservation.expires_at_ms
+    }
+    corrected = {
+        sku: deducted.get(sku, 0) + sold_after.get(sku, 0) - sold_before.get(sku, 0)
+        for sku in sorted({*deducted, *sold_after, *sold_before})
+    }
+    mailbox.tx.orders.set_reservations(
+        thread_id,
+        [
+            ReservationRow(sku, DEFAULT_LOCATION, quantity_milli, 0)
+            for sku, quantity_milli in corrected.items()
+            if quantity_milli
+        ],
+    )
+
+
+def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
+    """Bring reservations and published stock in line with the order's state. Seller side only."""
+    tx, context = mailbox.tx, mailbox.context
+    terms = SellerTerms(tx, context, context.member_id)
+    sold, expires_at_ms = _get_sold_quantities(order), _get_reservation_expiry(order)
+    deducted = {
+        reservation.sku: reservation.quantity_milli
+        for reservation in tx.orders.list_reservations(thread_id)
+        if not reservation.expires_at_ms
+    }
+    rows = []
+    for sku in sorted({*sold, *deducted}):
+        change = sold.get(sku, 0) - deducted.get(sku, 0)
+        if not change:
+            continue
+        stock, now_ms = terms.get_stock(sku), context.env.now_ms()
+        if "quantity_milli" in stock:
+            updated = {"quantity_milli": max(0, stock["quantity_milli"] - change), "said_ms": now_ms}
+            rows.append((STOCK, records.make_stock_key(sku), updated))
+        # Queued for the source system. The event count in the key makes a replay idempotent.
+        sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"
+        if tx.feed_sales.add(sale_key, sku, DEFAULT_LOCATION, -change // 1_000, now_ms):
+            mailbox.post_commit.has_sales_to_report = True
+    if rows:
+        mailbox.post_commit.merge(own_records.publish_records(tx, context, rows))
+    reservations = [
+        ReservationRow(sku, DEFAULT_LOCATION, quantity_milli, 0)
+        for sku, quantity_milli in sold.items()
+        if quantity_milli
+    ]
+    if expires_at_ms:
+        reservations = [
+            ReservationRow(sku, DEFAULT_LOCATION, quantity_milli, expires_at_ms)
+            for sku, quantity_milli in _get_quoted_quantities(order).items()
+        ]
+    if reservations or deducted or order.status not in (OrderStatus.NEW, OrderStatus.REQUESTED):
+        tx.orders.set_reservations(thread_id, reservations)
+
+
+def _get_quoted_quantities(order: OrderState) -> Mapping[str, int]:
+    return _sum_quantities_milli(line.quoted for line in order.lines)
+
+
+def _sum_quantities_milli(lines: Iterable[EventBody]) -> Mapping[str, int]:
+    quantities: defaultdict[str, int] = defaultdict(int)
+    for line in lines:
+        quantities[line["sku"]] += line["packs"] * 1_000
+    return quantities
+
+
+def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
+    """Return the sold quantity per SKU in thousandths, whether shipped or not."""
+    quantities: defaultdict[str, int] = defaultdict(int)
+    for line in order.lines:
+        quantities[line.quoted["sku"]] += (line.accepted - line.called_off - line.taken_back) * 1_000
+    return quantities
+
+
+def _get_reservation_expiry(order: OrderState) -> int:
+    """Return when the reservation expires; 0 if there is none or the goods are sold."""
+    if order.status is OrderStatus.ORDERED:
+        return MAX_TIME_MS  # until the seller responds
+    if order.status is not OrderStatus.QUOTED or order.quote is None:
+        return 0
+    return int(order.quote.get("held_ms", 0))

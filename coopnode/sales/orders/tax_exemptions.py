@@ -1,0 +1,100 @@
+"""Tax-free quotes for reverse charge, intra-Community supplies and exports.
+
+Prices normally include tax, so an eligible buyer is quoted net prices along with the exemption category. The seller
+must verify the buyer's VAT ID before accepting. See protocol/spec/orders.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from typing import Any
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.protocol.orders.events import ShippingKind
+from coopnode.protocol.orders.group_buys import FOR_GROUP_BUY, GROUP_BUY
+from coopnode.protocol.orders.totals import BP_SCALE
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.invoices import tax_ids
+from coopnode.sales.orders.quotes import QuoteDraft, QuoteFields
+from coopnode.storage import Transaction
+
+CROSS_BORDER_CATEGORIES = {"goods": tax_ids.INTRA_COMMUNITY, "services": tax_ids.REVERSE_CHARGE}
+"""Tax category by the seller's cross-border setting."""
+_SHARED_ORDER_FIELDS = frozenset({GROUP_BUY, FOR_GROUP_BUY, "stops"})
+"""Request fields that mark an order shared by several buyers."""
+
+
+def apply_tax_exemption(
+    tx: Transaction, terms: SellerTerms, request: Mapping[str, Any], vat_id: str, quote: QuoteDraft
+) -> QuoteDraft:
+    """Return the quote without any tax that this buyer is exempt from."""
+    settings = invoice_service.load_invoice_settings(tx)
+    seller_country, buyer_country = (
+        tax_ids.get_vat_country(settings.vat_id),
+        tax_ids.get_vat_country(_normalize_vat_id(vat_id)),
+    )
+    if not seller_country or not quote.lines or _SHARED_ORDER_FIELDS & request.keys():
+        return quote
+    country = request.get("country", "")
+    shipped_methods = tuple(method for method in quote.shipping_methods if method["way"] == ShippingKind.SHIP)
+    if (
+        settings.exports
+        and country
+        and country not in tax_ids.EU_COUNTRIES
+        and request.get("brought")
+        and shipped_methods
+    ):
+        return _remove_tax(replace(quote, shipping_methods=shipped_methods), tax_ids.EXPORT)
+    if buyer_country == seller_country and settings.reverse:
+        return _apply_domestic_reverse_charge(terms, quote, settings.reverse)
+    # Goods that stay in the seller's country are taxed there.
+    is_cross_border = settings.abroad != "goods" or (country or buyer_country) in tax_ids.EU_COUNTRIES - {
+        seller_country
+    }
+    if settings.abroad in CROSS_BORDER_CATEGORIES and buyer_country not in ("", seller_country) and is_cross_border:
+        return _remove_tax(quote, CROSS_BORDER_CATEGORIES[settings.abroad])
+    return quote
+
+
+def _apply_domestic_reverse_charge(terms: SellerTerms, quote: QuoteDraft, tag: str) -> QuoteDraft:
+    """Remove the tax from listings with *tag*, for which a domestic business buyer owes it."""
+    skus = {line["sku"] for line in quote.lines if tag in (terms.get_listing(line["sku"]) or {}).get("tags", ())}
+    other_lines = [line for line in quote.lines if line["sku"] not in skus]
+    if not skus or not all(
+        line.get("tax_bp") for line in other_lines
+    ):  # an invoice could not distinguish reverse-charge lines from zero-rated ones
+        return quote
+    return _remove_tax(quote, tax_ids.REVERSE_CHARGE, skus)
+
+
+def _remove_tax(quote: QuoteDraft, category: str, skus: Collection[str] | None = None) -> QuoteDraft:
+    """Remove the tax from all lines, or from *skus*. Shipping is untaxed only if every line is."""
+    lines = tuple(_remove_line_tax(line) if skus is None or line["sku"] in skus else line for line in quote.lines)
+    if any(line.get("tax_bp") for line in lines):
+        return replace(quote, lines=lines, exemption_category=category)
+    methods = tuple(
+        method | {"fee_minor": _to_net(method["fee_minor"], method.get("tax_bp", 0)), "tax_bp": 0}
+        for method in quote.shipping_methods
+    )
+    return replace(quote, lines=lines, shipping_methods=methods, exemption_category=category)
+
+
+def _remove_line_tax(line: QuoteFields) -> QuoteFields:
+    rate_bp = line.get("tax_bp", 0) if line.get("tax_included", True) else 0
+    prices = {name: _to_net(line[name], rate_bp) for name in ("each_minor", "list_minor") if name in line}
+    return line | prices | {"tax_bp": 0, "tax_included": False}
+
+
+def _to_net(gross_minor: int, rate_bp: int) -> int:
+    """Convert a gross price to net, rounding half up."""
+    return (2 * gross_minor * BP_SCALE + BP_SCALE + rate_bp) // (2 * (BP_SCALE + rate_bp))
+
+
+def _normalize_vat_id(vat_id: str) -> str:
+    """Return the normalized VAT ID, or "" if it is invalid. The buyer's node may not have validated it."""
+    try:
+        return tax_ids.parse_vat_id(vat_id)
+    except InvalidInputError:
+        return ""

@@ -1,0 +1,1 @@
+"""Shipping methods, pickup routes and consolidated deliveries."""

@@ -1,0 +1,167 @@
+"""Localized display text for match reasons, quantities and trip plans."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from coopnode.common import i18n
+from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
+from coopnode.common.units import BaseUnit
+from coopnode.shopping import packs
+from coopnode.shopping.match_models import MatchedProduct, MatchReason, SellerOffer
+from coopnode.shopping.optimality import OptimalityReport, OptimalityStatus
+from coopnode.shopping.packs import RequiredAmount
+from coopnode.shopping.parser.models import ShoppingListLine
+from coopnode.shopping.planner.plan import ShortfallReason
+from coopnode.shopping.planner.problem import PlanningMode
+from coopnode.shopping.rfqs import PublishedRfq
+from coopnode.shopping.trips import TripItem, UnfulfilledItem
+
+_ = i18n._
+ngettext = i18n.ngettext
+
+_UNITS = {
+    BaseUnit.KILOGRAM: ("g", "kg"),
+    BaseUnit.LITER: ("ml", "l"),
+    BaseUnit.METER: ("mm", "m"),
+    BaseUnit.SQUARE_METER: ("m²", "m²"),
+}
+_MILLI_PER_UNIT = 1_000
+_BP_PER_PERCENT = 100
+
+
+def describe_reasons(product: MatchedProduct) -> list[str]:
+    """Return one sentence for each of a product's match reasons."""
+    words, names = (", ".join(f"“{word}”" for word in terms) for terms in (product.missing_words, product.synonyms))
+    labels = {
+        MatchReason.CHOSEN: _("You have chosen it."),
+        MatchReason.CODE: _("It has the number that you wrote."),
+        MatchReason.GOOD_MATCH: _("It fits what you wrote."),
+        MatchReason.UNCERTAIN: _("It may be something else."),
+        MatchReason.SYNONYM: _("Another name for it: {names}.", names=names),
+        MatchReason.ATTRIBUTE_UNSTATED: _("It does not say whether it is {words}.", words=words),
+        MatchReason.MISSING_WORDS: _("Nothing in it says {words}.", words=words),
+        MatchReason.OTHER_MEASURE: _("It is sold by another measure."),
+        MatchReason.SOLD_OUT: _("It is sold out."),
+        MatchReason.PACK_TOO_LARGE: _("The smallest pack is far more than you want."),
+        MatchReason.SIZE_UNKNOWN: _("Nobody says how much is in it."),
+        MatchReason.EXCLUDED: _("You do not want it."),
+    }
+    return [labels[reason] for reason in product.reasons]
+
+
+def describe_drawbacks(product: MatchedProduct) -> list[str]:
+    """Return the sentences for a product's reasons, without the positive ones."""
+    positive = (MatchReason.CHOSEN, MatchReason.CODE, MatchReason.GOOD_MATCH)
+    return describe_reasons(
+        replace(product, reasons=tuple(reason for reason in product.reasons if reason not in positive))
+    )
+
+
+def format_required_amount(required: RequiredAmount) -> str:
+    """Format an amount: "1.5 kg", "50 pieces", or "" for one pack of any size."""
+    if required.measure in _UNITS:
+        small, large = _UNITS[required.measure]
+        if required.amount < _MILLI_PER_UNIT and required.measure is not BaseUnit.SQUARE_METER:
+            return f"{required.amount}\u00a0{small}"
+        return f"{_format_milli(required.amount)}\u00a0{large}"
+    if required.unit == "XST":
+        return ngettext("{number} sheet", "{number} sheets", required.amount)
+    if required.unit == "XRO":
+        return ngettext("{number} roll", "{number} rolls", required.amount)
+    if required.unit == "PR":
+        return ngettext("{number} pair", "{number} pairs", required.amount)
+    if required.measure is BaseUnit.PIECE:
+        return ngettext("{number} piece", "{number} pieces", required.amount)
+    return "" if required.amount == 1 else ngettext("{number} pack", "{number} packs", required.amount)
+
+
+def format_offer_quantity(offer: SellerOffer, required: RequiredAmount) -> str:
+    """Format the quantity to buy: "2 ×", or an amount for bulk goods."""
+    if offer.pack.bulk_unit_size:
+        return format_required_amount(RequiredAmount(offer.pack.size, required.measure))
+    return f"{i18n.format_integer(offer.quantity)}\u00a0×"
+
+
+def format_trip_item(item: TripItem) -> str:
+    """Format an item with its quantity: "2 × Wheat flour, 1 kg"."""
+    return f"{format_item_quantity(item)} {item.offer.listing['title']}"
+
+
+def format_item_quantity(item: TripItem) -> str:
+    """Format a trip item's quantity, or its amount for bulk goods."""
+    return format_offer_quantity(replace(item.offer, quantity=item.quantity), item.match.required)
+
+
+def describe_unfulfilled(item: UnfulfilledItem) -> str:
+    """Explain why a plan does not cover an item."""
+    if item.is_partial:
+        return _("Only some of it can be had on this trip.")
+    labels = {
+        ShortfallReason.NO_OFFER: _("Nobody has it now, or says what it costs."),
+        ShortfallReason.SOLD_OUT: _("There is not enough of it."),
+        ShortfallReason.OUT_OF_REACH: _(
+            "It is out of reach: think of opening hours, and of the limits that you have set."
+        ),
+        ShortfallReason.TOO_EXPENSIVE: _("Getting it would cost more than it is worth."),
+    }
+    return labels[item.reason]
+
+
+def describe_optimality(report: OptimalityReport, gap_text: str) -> str:
+    """Describe how close to optimal a plan is. *gap_text* is the formatted maximum saving."""
+    if report.status is OptimalityStatus.NO_SOLVER:
+        return _(
+            "Nothing better was found in this time. Only a solver could prove that nothing is; this node has none."
+        )
+    if report.status is OptimalityStatus.UNKNOWN:
+        return _("Nothing better was found, and the time was too short to prove that nothing is.")
+    if report.status is OptimalityStatus.BOUNDED:
+        share = i18n.format_decimal(f"{(report.gap_bp or 0) / _BP_PER_PERCENT:.1f}")
+        text = _("Another plan could save {price} at most ({share} %).", price=gap_text, share=share)
+    elif report.mode in (PlanningMode.CHEAPEST, PlanningMode.DELIVERED):
+        text = _("Proven: no plan is cheaper.")
+    else:
+        text = _("Proven: no plan is better.")
+    if report.is_pruned:
+        text += " " + _("There are very many shops; those were compared that have most, ask least or are nearest.")
+    return text
+
+
+def get_mode_label(planning_mode: PlanningMode) -> str:
+    """Return the display name of a planning mode."""
+    return {
+        PlanningMode.BEST: _("Best mix"),
+        PlanningMode.CHEAPEST: _("Cheapest"),
+        PlanningMode.SHORTEST: _("Fetched, shortest way"),
+        PlanningMode.FEWEST_STOPS: _("Fetched, fewest stops"),
+        PlanningMode.DELIVERED: _("All delivered"),
+    }[planning_mode]
+
+
+def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> Json:
+    """Return an RFQ as JSON for pages and the API."""
+    minor, currency = rfq.budget or (0, "")
+    return {
+        "member": rfq.member,
+        "member_name": rfq.member_name,
+        "key": rfq.key,
+        "title": rfq.title,
+        "text": rfq.text,
+        "amount": ""
+        if rfq.quantity is None
+        else format_required_amount(packs.get_required_amount(ShoppingListLine("", "", rfq.quantity))),
+        "said_ms": rfq.updated_at_ms,
+        "age_s": (now_ms - rfq.updated_at_ms) // 1_000,
+        "until_ms": rfq.expires_at_ms,
+        "kind": rfq.kind,
+        "purpose": rfq.purpose,
+        "where": rfq.location,
+        "budget": {"minor": minor, "currency": currency, "text": format_minor(minor, currency)} if currency else None,
+    }
+
+
+def _format_milli(number: int) -> str:
+    integer_part, fraction = divmod(number, _MILLI_PER_UNIT)
+    return i18n.format_decimal(f"{integer_part}.{fraction:03d}".rstrip("0").rstrip("."))

@@ -1,0 +1,117 @@
+"""Result types of matching shopping list lines against the catalog.
+
+A line matches several products, each with its sellers. The buyer and the planner decide which to buy and where.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from coopnode.common.schemas import Json
+from coopnode.shopping.packs import PackOption, RequiredAmount
+from coopnode.shopping.parser.models import ShoppingListLine
+
+
+@dataclass(frozen=True, slots=True)
+class LinePreference:
+    """The buyer's preference for a line, by product number (the same on every node)."""
+
+    only: frozenset[int] = frozenset()
+    """The products to choose from. Empty means any that match."""
+    never: frozenset[int] = frozenset()
+
+
+class MatchReason(StrEnum):
+    """Why a product is ranked as it is. `labels` has the display text."""
+
+    CHOSEN = "chosen"
+    CODE = "code"
+    """The product code matches."""
+    GOOD_MATCH = "fits"
+    """All words match, and it is in the dominant category."""
+    UNCERTAIN = "maybe"
+    """All words match, but confidence is low."""
+    SYNONYM = "named"
+    """It matches through a synonym."""
+    ATTRIBUTE_UNSTATED = "unsaid"
+    """It is the right product but does not state a requested attribute, such as organic or red."""
+    MISSING_WORDS = "lacks"
+    """Some words do not match."""
+    OTHER_MEASURE = "other_measure"
+    """It is sold by another measure, such as liters instead of kilograms."""
+    SOLD_OUT = "sold_out"
+    PACK_TOO_LARGE = "too_much"
+    """The smallest purchase far exceeds the requested amount."""
+    SIZE_UNKNOWN = "size_unknown"
+    EXCLUDED = "never"
+    """The buyer has excluded it."""
+
+
+@dataclass(frozen=True, slots=True)
+class SellerOffer:
+    """One seller's offer for a matched product."""
+
+    listing: Json
+    """As returned by `CatalogReader`."""
+    pack: PackOption
+    quantity: int
+    """Packs needed to cover the requested amount."""
+    cost_minor: int | None
+    """For all packs. None if the price is on request."""
+    stock_quantity: int | None
+    """None if stock is not tracked or not published."""
+    is_available: bool
+    """Whether the seller is believed to have any in stock."""
+    distance_m: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class MatchedProduct:
+    """A matched product with its offers, cheapest first."""
+
+    number: int
+    offers: tuple[SellerOffer, ...]
+    """Only the cheapest and nearest, if there are many."""
+    seller_count: int
+    """Including sellers omitted from `offers`."""
+    confidence: int
+    """In percent."""
+    reasons: tuple[MatchReason, ...]
+    missing_words: tuple[str, ...] = ()
+    """Words of the line with no similar word in the product."""
+    synonyms: tuple[str, ...] = ()
+    """Synonyms that the product uses for words of the line."""
+    is_acceptable: bool = False
+    """Whether the planner may buy it. Otherwise it is a substitute that only the buyer can choose."""
+
+    @property
+    def best_offer(self) -> SellerOffer:
+        """The offer that represents the product."""
+        return self.offers[0]
+
+
+@dataclass(frozen=True, slots=True)
+class LineMatch:
+    """A line with its matching products: acceptable ones first, then substitutes."""
+
+    line: ShoppingListLine
+    required: RequiredAmount
+    products: tuple[MatchedProduct, ...]
+    preference: LinePreference = LinePreference()
+    is_stale: bool = False
+    """Whether the buyer's chosen products are unavailable and others are used instead."""
+
+    @property
+    def acceptable_products(self) -> tuple[MatchedProduct, ...]:
+        """The products that the planner may buy. Empty if there are none."""
+        return tuple(product for product in self.products if product.is_acceptable)
+
+    @property
+    def cheapest_product(self) -> MatchedProduct | None:
+        """The cheapest acceptable product, preferring those with a price."""
+
+        def cost(product: MatchedProduct) -> tuple[bool, int]:
+            return product.best_offer.cost_minor is None, product.best_offer.cost_minor or 0
+
+        return min(self.acceptable_products, key=cost, default=None)

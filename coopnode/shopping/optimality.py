@@ -1,0 +1,64 @@
+"""Optimality status and gap of a plan for which a proof was requested.
+
+The lower bound applies to the mode's whole objective, so the gap is a possible saving only in modes whose objective is
+monetary.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from coopnode.shopping.planner.plan import PurchasePlan
+from coopnode.shopping.planner.problem import PlanningMode
+from coopnode.shopping.problem_builder import TripProblem
+
+MONETARY_MODES = (PlanningMode.BEST, PlanningMode.CHEAPEST, PlanningMode.DELIVERED)
+
+
+class OptimalityStatus(StrEnum):
+    """The result of trying to prove a plan optimal."""
+
+    OPTIMAL = "best"
+    """No better plan exists."""
+    BOUNDED = "bounded"
+    """The optimality gap is known."""
+    UNKNOWN = "open"
+    """The time limit was reached without a useful bound."""
+    NO_SOLVER = "no_solver"
+    """OR-Tools is not installed."""
+
+
+@dataclass(frozen=True, slots=True)
+class OptimalityReport:
+    """How close to optimal a plan is."""
+
+    mode: PlanningMode
+    status: OptimalityStatus
+    gap_minor: int | None = None
+    """If BOUNDED, the most by which another plan could improve the objective."""
+    gap_bp: int | None = None
+    """The gap relative to the plan's cost, in basis points, rounded up."""
+    is_pruned: bool = False
+    """Whether shops were pruned, so that the result holds only for the remaining ones."""
+
+
+def assess_optimality(trip_problem: TripProblem, plan: PurchasePlan, *, has_solver: bool) -> OptimalityReport:
+    """Report the optimality of *plan* after a proof was attempted."""
+    mode = plan.mode
+    if not has_solver:
+        return OptimalityReport(mode, OptimalityStatus.NO_SOLVER)
+    if plan.is_optimal:
+        return OptimalityReport(mode, OptimalityStatus.OPTIMAL, is_pruned=trip_problem.is_pruned)
+    if plan.bound_minor is None or mode not in MONETARY_MODES:
+        return OptimalityReport(mode, OptimalityStatus.UNKNOWN)
+    demands = trip_problem.problem.demands
+    # Exclude penalties for unmet demand, which would make any gap look small.
+    penalty = sum(
+        demands[shortfall.demand].penalty_minor * shortfall.amount // demands[shortfall.demand].amount
+        for shortfall in plan.shortfalls
+    )
+    gap, cost = plan.cost_minor - plan.bound_minor, plan.cost_minor - penalty
+    if not 0 < gap < cost:
+        return OptimalityReport(mode, OptimalityStatus.UNKNOWN)
+    return OptimalityReport(mode, OptimalityStatus.BOUNDED, gap, -(-10_000 * gap // cost), trip_problem.is_pruned)

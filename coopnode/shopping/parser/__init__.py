@@ -1,0 +1,1 @@
+"""Parses free-text shopping lists in English, German and French. The entry point is `parse`."""

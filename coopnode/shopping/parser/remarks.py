@@ -1,0 +1,121 @@
+"""Detection of remarks in a list line: prices, bracketed text and preparation notes.
+
+Remarks become the line's note, so that the search is for "onions" and not "finely chopped".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from coopnode.common import units
+from coopnode.shopping.parser import quantities
+from coopnode.shopping.parser.lexicon import (
+    CURRENCIES,
+    DASHES,
+    EACH,
+    FOR,
+    OR,
+    PER,
+    PREPARATION_ADVERBS,
+    PREPARATION_WORDS,
+    PRICE_PREFIXES,
+    PURPOSES,
+    REMARK_OPENERS,
+)
+from coopnode.shopping.parser.tokens import ListToken, is_quantity_word
+
+_REMARK_STARTS = frozenset().union(
+    PRICE_PREFIXES,
+    CURRENCIES,
+    FOR,
+    OR,
+    DASHES,
+    REMARK_OPENERS,
+    PREPARATION_ADVERBS,
+    PREPARATION_WORDS,
+    (phrase.split()[0] for phrase in PURPOSES),
+)
+_BRACKETS = re.compile(r"(?<!\w)(?:\(([^()]*)\)|\[([^\[\]]*)\])")
+
+
+def find_remark_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) -> int:
+    """Return the end of the remark starting at *pos*, or *pos* if there is none."""
+    end = _find_price_end(keys, pos)
+    if end > pos or pos == 0:
+        return end
+    if " ".join(keys[pos : pos + 2]) in PURPOSES:  # "Fett zum Braten"
+        return _find_clause_end(tokens, pos + 1)
+    if (
+        keys[pos] in FOR
+        and pos + 3 == len(keys)
+        and quantities.parse_numeral(keys[pos + 1])
+        and units.find_unit(keys[-1])
+    ):
+        return len(keys)  # "grass seed for 50 m²"
+    if keys[pos] in OR and pos + 1 < len(keys) and quantities.parse_numeral(keys[pos + 1]):  # "3 small eggs or 2 large"
+        return len(keys)
+    return _find_comment_end(tokens, keys, pos)
+
+
+def can_start_remark(key: str) -> bool:
+    """Return whether a non-numeric word can start a remark."""
+    return key in _REMARK_STARTS
+
+
+def split_brackets(line: str) -> tuple[str, list[str]]:
+    """Separate a line from its bracketed text. A size such as "(M8x40)" stays in the line."""
+    inside: list[str] = []
+
+    def extract(match: re.Match[str]) -> str:
+        content = (match[1] or match[2] or "").strip()
+        if (
+            " " not in content
+            and any(map(str.isdigit, content))
+            and any(map(str.isalpha, content))
+            and not is_quantity_word(content)
+        ):
+            return f" {content} "
+        inside.append(content)
+        return " "
+
+    return _BRACKETS.sub(extract, line), [content for content in inside if content]
+
+
+def _find_price_end(keys: Sequence[str], pos: int) -> int:
+    """Return the end of a price such as "max 3,50 € each"."""
+    start = pos
+    while start < len(keys) and start < pos + 2 and keys[start] in PRICE_PREFIXES:
+        start += 1
+    if start + 1 >= len(keys):
+        return pos
+    for number, currency in ((start, start + 1), (start + 1, start)):
+        if keys[currency] in CURRENCIES and quantities.parse_numeral(keys[number]) is not None:
+            return _skip_per_unit(keys, start + 2)
+    return pos
+
+
+def _find_comment_end(tokens: Sequence[ListToken], keys: Sequence[str], pos: int) -> int:
+    """Return the end of a comment after a comma or dash: "finely chopped", "if there is any"."""
+    dash = keys[pos] in DASHES
+    first = pos + dash
+    if first >= len(keys) or not (dash or tokens[pos - 1].text.endswith(",")):
+        return pos
+    if keys[first] in REMARK_OPENERS:
+        return len(keys)
+    if keys[first] not in PREPARATION_ADVERBS and keys[first] not in PREPARATION_WORDS:
+        return pos
+    return _find_clause_end(tokens, first)
+
+
+def _find_clause_end(tokens: Sequence[ListToken], pos: int) -> int:
+    """Return the end of the comma-delimited clause containing *pos*."""
+    return next((end for end in range(pos + 1, len(tokens)) if tokens[end - 1].text.endswith(",")), len(tokens))
+
+
+def _skip_per_unit(keys: Sequence[str], pos: int) -> int:
+    if pos < len(keys) and (keys[pos] in EACH or keys[pos].startswith("/")):
+        return pos + 1
+    if pos + 1 < len(keys) and keys[pos] in PER and units.find_unit(keys[pos + 1]) is not None:
+        return pos + 2
+    return pos

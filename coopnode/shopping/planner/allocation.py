@@ -1,0 +1,104 @@
+"""Incremental minimum-cost allocation of all demands to the open sellers.
+
+`savings` holds each seller's marginal value: the cost saved by opening it, or added by closing it. Toggling a seller
+updates only the demands it affects, so this scales to hundreds of sellers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from coopnode.shopping.planner.sourcing import DemandSourcing, SourcingSolver, build_sourcing_solvers
+from coopnode.shopping.planner.top_up import enumerate_top_ups
+from coopnode.shopping.planner.weights import PlanningObjective
+
+
+class AllocationSnapshot(NamedTuple):
+    """The saved state of a `PurchaseAllocation`."""
+
+    bits: list[int]
+    sourcings: list[DemandSourcing]
+    savings: list[int]
+    sales: list[int]
+    cost: int
+
+
+class PurchaseAllocation:
+    """The cheapest assignment of purchases to the currently open sellers."""
+
+    def __init__(self, objective: PlanningObjective, penalties: Sequence[int]) -> None:
+        self.solvers: list[SourcingSolver] = build_sourcing_solvers(objective, penalties)
+        self._demand_bits: list[list[tuple[int, int]]] = [[] for _ in objective.sellers]
+        for demand, solver in enumerate(self.solvers):
+            for index, seller in enumerate(solver.sellers):
+                self._demand_bits[seller].append((demand, 1 << index))
+        self._objective, self._penalties = objective, penalties
+        self._top_ups: dict[int, dict[int, list[DemandSourcing]]] = {}
+        self._alternatives: dict[tuple[int, int, int], list[DemandSourcing]] = {}
+        self._bits = [0] * len(self.solvers)
+        self.sourcings = [solver.solve(0) for solver in self.solvers]
+        self.savings = [0] * len(objective.sellers)
+        """In objective units."""
+        self.sales = [0] * len(objective.sellers)
+        """Each seller's sales in minor units, actual or if opened. Maintained only if some seller delivers."""
+        self._tracks_sales = any(seller.deliveries for seller in objective.sellers)
+        self.cost = sum(sourcing.cost for sourcing in self.sourcings)
+        """Cost of goods plus penalties for unmet demand, in objective units."""
+        for sourcing in self.sourcings:
+            for seller, saved in sourcing.savings:
+                self.savings[seller] += saved
+            for seller, sold in sourcing.sales:
+                self.sales[seller] += sold
+
+    def toggle_seller(self, seller: int) -> None:
+        """Open *seller* if it is closed, or close it if it is open."""
+        bits, sourcings, savings, solvers, cost = self._bits, self.sourcings, self.savings, self.solvers, self.cost
+        for demand, bit in self._demand_bits[seller]:
+            bits[demand] ^= bit
+            old = sourcings[demand]
+            if bit > old.highest_bit or (new := solvers[demand].solve(bits[demand])) is old:
+                continue
+            sourcings[demand] = new
+            cost += new.cost - old.cost
+            for other, saved in old.savings:
+                savings[other] -= saved
+            for other, saved in new.savings:
+                savings[other] += saved
+            if self._tracks_sales:
+                for other, sold in old.sales:
+                    self.sales[other] -= sold
+                for other, sold in new.sales:
+                    self.sales[other] += sold
+        self.cost = cost
+
+    def get_alternatives(self, seller: int) -> list[tuple[int, list[DemandSourcing]]]:
+        """Return (demand, sourcings that use *seller*) for every demand it can supply."""
+        top_ups = self._top_ups.get(seller)
+        if top_ups is None:
+            offers_by_demand = enumerate(self._objective.offers_by_demand)
+            demands = [demand for demand, supply in offers_by_demand if any(other == seller for other, _ in supply)]
+            top_ups = {
+                demand: enumerate_top_ups(self._objective, demand, seller, self._penalties[demand])
+                for demand in demands
+            }
+            self._top_ups[seller] = top_ups
+        result = list(top_ups.items())
+        for demand, bit in self._demand_bits[seller]:
+            key = (demand, self._bits[demand], bit)
+            alternatives = self._alternatives.get(key)
+            if alternatives is None:
+                alternatives = self._alternatives[key] = self.solvers[demand].get_alternatives(
+                    self._bits[demand], bit.bit_length() - 1
+                )
+            result.append((demand, alternatives))
+        return result
+
+    def snapshot(self) -> AllocationSnapshot:
+        """Return the current state for `restore`."""
+        return AllocationSnapshot(self._bits[:], self.sourcings[:], self.savings[:], self.sales[:], self.cost)
+
+    def restore(self, snapshot: AllocationSnapshot) -> None:
+        """Restore a snapshot, which remains reusable."""
+        self._bits, self.sourcings, self.cost = snapshot.bits[:], snapshot.sourcings[:], snapshot.cost
+        self.savings, self.sales = snapshot.savings[:], snapshot.sales[:]

@@ -1,0 +1,64 @@
+"""Lagrangian relaxation of the budget constraint.
+
+Under a tight budget, the search adds a surcharge to money spent, chosen so that plans cost about the budget. Plans are
+still compared by their true cost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from coopnode.shopping.planner.allocation import PurchaseAllocation
+from coopnode.shopping.planner.shipping_costs import AllocationEvaluator
+from coopnode.shopping.planner.weights import PlanningObjective
+
+SURCHARGE_SCALES = (1.0, 0.5, 0.8, 1.3)
+"""The search cycles through these multiples of the surcharge.
+
+Packs are indivisible, so no single value suits all plans.
+"""
+INITIAL_MULTIPLIER, MULTIPLIER_GROWTH, MAX_EXPANSIONS = 0.5, 4, 5
+"""The multiplier starts at 0.5 and is quadrupled until it brackets the budget."""
+BISECTION_STEPS = 3
+
+
+class BudgetRelaxation:
+    """An allocation and its evaluator under one *surcharge* per minor unit spent."""
+
+    def __init__(self, objective: PlanningObjective, penalties: Sequence[int], surcharge: int = 0) -> None:
+        relaxed = replace(objective, surcharge=surcharge) if surcharge else objective
+        self.surcharge, self.money_weight = surcharge, objective.money_weight + surcharge
+        self.allocation, self.evaluator = PurchaseAllocation(relaxed, penalties), AllocationEvaluator(relaxed)
+        self._empty = self.allocation.snapshot()
+
+    def set_open_sellers(self, sellers: Sequence[int]) -> None:
+        """Open exactly these sellers."""
+        self.allocation.restore(self._empty)
+        for seller in sellers:
+            self.allocation.toggle_seller(seller)
+
+
+def find_budget_relaxations(
+    objective: PlanningObjective, penalties: Sequence[int], estimate_spending: Callable[[BudgetRelaxation], int]
+) -> list[BudgetRelaxation]:
+    """Find by bisection the relaxations under which spending is close to the budget.
+
+    *estimate_spending* returns the minor units that a greedy plan spends under a relaxation.
+    """
+    budget = objective.problem.limits.budget_minor
+    assert budget is not None
+    low, high = 0.0, INITIAL_MULTIPLIER
+    for _ in range(MAX_EXPANSIONS):
+        if estimate_spending(BudgetRelaxation(objective, penalties, int(objective.money_weight * high))) <= budget:
+            break
+        low, high = high, high * MULTIPLIER_GROWTH
+    for _ in range(BISECTION_STEPS):
+        middle = (low + high) / 2
+        if estimate_spending(BudgetRelaxation(objective, penalties, int(objective.money_weight * middle))) <= budget:
+            high = middle
+        else:
+            low = middle
+    return [
+        BudgetRelaxation(objective, penalties, int(objective.money_weight * high * scale)) for scale in SURCHARGE_SCALES
+    ]

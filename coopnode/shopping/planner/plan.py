@@ -1,0 +1,105 @@
+"""The planner's solution: stops, purchases, deliveries and unmet demand.
+
+Shops, offers and demands are indexes into the `PurchaserProblem`. `paid_minor` is money spent, while `cost_minor` is
+the objective value; the better plan may cost more money.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from coopnode.shopping.planner.problem import PlanningMode
+
+
+class ShortfallReason(StrEnum):
+    """Why a demand is not met."""
+
+    NO_OFFER = "nobody"
+    """No shop offers it."""
+    SOLD_OUT = "sold_out"
+    """Total stock is too low, or below the minimum order quantity."""
+    OUT_OF_REACH = "out_of_reach"
+    """The limits, opening hours or mode rule it out."""
+    TOO_EXPENSIVE = "too_dear"
+    """It would cost more than its penalty."""
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedStop:
+    """A visit to a shop. Times are seconds after departure."""
+
+    shop: int
+    arrive_s: int
+    wait_s: int
+    """Time spent waiting for the shop to open."""
+    leave_s: int
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedPurchase:
+    """A quantity of packs from one offer."""
+
+    offer: int
+    quantity: int
+    price_minor: int
+    """For the whole quantity."""
+    delivered: bool
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedDelivery:
+    """An order shipped by one shop."""
+
+    shop: int
+    method: int
+    """Index into the shop's `deliveries`."""
+    goods_minor: int
+    fee_minor: int
+
+
+@dataclass(frozen=True, slots=True)
+class DemandShortfall:
+    """The unmet part of a demand."""
+
+    demand: int
+    amount: int
+    """In the demand's unit."""
+    reason: ShortfallReason
+
+
+@dataclass(frozen=True, slots=True)
+class PurchasePlan:
+    """A feasible plan, possibly with no stops or purchases."""
+
+    mode: PlanningMode
+    stops: tuple[PlannedStop, ...]
+    """In visiting order."""
+    purchases: tuple[PlannedPurchase, ...]
+    """Sorted by offer."""
+    orders: tuple[PlannedDelivery, ...]
+    """Sorted by shop."""
+    shortfalls: tuple[DemandShortfall, ...]
+    """Sorted by demand."""
+    goods_minor: int
+    delivery_minor: int
+    travel_minor: int
+    """The cost of the distance traveled."""
+    distance_m: int
+    duration_s: int
+    """Total duration, including service and waiting times."""
+    cost_minor: int
+    """The objective value under the mode's weights, rounded."""
+    bound_minor: int | None
+    """A lower bound on `cost_minor` for any plan, if known."""
+    is_optimal: bool
+    """Whether the plan is proven optimal."""
+    engine: str
+    """Either "search" or "cp-sat"."""
+    elapsed_ms: int
+    """Solver run time."""
+
+    @property
+    def paid_minor(self) -> int:
+        """Total money spent on goods, delivery and travel."""
+        return self.goods_minor + self.delivery_minor + self.travel_minor

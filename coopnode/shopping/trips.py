@@ -1,0 +1,163 @@
+"""A plan mapped back to shops and products, for display and export.
+
+Times are local to the starting point.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+
+from coopnode.catalog.shipping_terms import ShippingTerms
+from coopnode.shopping.match_models import LineMatch, SellerOffer
+from coopnode.shopping.optimality import OptimalityReport
+from coopnode.shopping.planner.plan import PlannedPurchase, PurchasePlan, ShortfallReason
+from coopnode.shopping.planner.problem import PlanningMode
+from coopnode.shopping.problem_builder import TripProblem, TripSeller
+
+
+@dataclass(frozen=True, slots=True)
+class TripItem:
+    """An item to buy."""
+
+    match: LineMatch
+    offer: SellerOffer
+    quantity: int
+    price_minor: int
+    """For the whole quantity."""
+
+
+@dataclass(frozen=True, slots=True)
+class TripVisit:
+    """A pickup stop at a shop."""
+
+    seller: TripSeller
+    arrival: datetime
+    """The opening time, if the buyer would otherwise arrive earlier."""
+    departure: datetime
+    distance_m: int
+    """From the previous place. 0 if the trip starts here."""
+    items: tuple[TripItem, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class TripDelivery:
+    """An order to be shipped by one shop."""
+
+    seller: TripSeller
+    shipping_terms: ShippingTerms
+    fee_minor: int
+    items: tuple[TripItem, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class UnfulfilledItem:
+    """An item that the plan does not cover fully."""
+
+    match: LineMatch
+    reason: ShortfallReason
+    is_partial: bool = False
+    """Whether part of it is bought."""
+
+
+@dataclass(frozen=True, slots=True)
+class ShoppingTrip:
+    """A complete plan of pickups and deliveries."""
+
+    mode: PlanningMode
+    currency: str
+    departure: datetime
+    return_time: datetime
+    visits: tuple[TripVisit, ...]
+    deliveries: tuple[TripDelivery, ...]
+    unfulfilled: tuple[UnfulfilledItem, ...]
+    goods_minor: int
+    delivery_minor: int
+    travel_minor: int
+    distance_m: int
+    duration_s: int
+    is_by_road: bool
+    """Whether distances come from a routing server rather than straight lines."""
+    optimality: OptimalityReport | None = None
+    """None if no proof was requested."""
+
+    @property
+    def paid_minor(self) -> int:
+        """The total paid to the shops."""
+        return self.goods_minor + self.delivery_minor
+
+
+def build_shopping_trip(
+    trip_problem: TripProblem, plan: PurchasePlan, optimality: OptimalityReport | None = None
+) -> ShoppingTrip:
+    """Map a plan's indexes back to shops and products."""
+    pickups: dict[int, list[PlannedPurchase]] = defaultdict(list)
+    shipped: dict[int, list[PlannedPurchase]] = defaultdict(list)
+    for purchase in plan.purchases:
+        (shipped if purchase.delivered else pickups)[trip_problem.problem.offers[purchase.offer].shop].append(purchase)
+    previous_place = trip_problem.problem.travel.start
+    visits = []
+    for stop in plan.stops:
+        place = trip_problem.problem.shops[stop.shop].place
+        assert place is not None, "nobody goes where nothing is"
+        distance_m = 0 if previous_place is None else trip_problem.problem.travel.distances_m[previous_place][place]
+        arrival = trip_problem.departure + timedelta(seconds=stop.arrive_s + stop.wait_s)
+        departure = trip_problem.departure + timedelta(seconds=stop.leave_s)
+        visits.append(
+            TripVisit(
+                trip_problem.sellers[stop.shop],
+                arrival,
+                departure,
+                distance_m,
+                _build_items(trip_problem, pickups[stop.shop]),
+            )
+        )
+        previous_place = place
+    deliveries = [
+        TripDelivery(
+            trip_problem.sellers[order.shop],
+            trip_problem.shipping_terms[order.shop][order.method],
+            order.fee_minor,
+            _build_items(trip_problem, shipped[order.shop]),
+        )
+        for order in plan.orders
+    ]
+    unfulfilled = [
+        UnfulfilledItem(
+            trip_problem.matches[shortfall.demand],
+            shortfall.reason,
+            shortfall.amount < trip_problem.problem.demands[shortfall.demand].amount,
+        )
+        for shortfall in plan.shortfalls
+    ]
+    return ShoppingTrip(
+        plan.mode,
+        trip_problem.currency,
+        trip_problem.departure,
+        trip_problem.departure + timedelta(seconds=plan.duration_s),
+        tuple(visits),
+        tuple(deliveries),
+        (*unfulfilled, *(UnfulfilledItem(match, ShortfallReason.NO_OFFER) for match in trip_problem.unavailable)),
+        plan.goods_minor,
+        plan.delivery_minor,
+        plan.travel_minor,
+        plan.distance_m,
+        plan.duration_s,
+        trip_problem.is_by_road,
+        optimality,
+    )
+
+
+def _build_items(trip_problem: TripProblem, purchases: Sequence[PlannedPurchase]) -> tuple[TripItem, ...]:
+    """Return purchases in shopping list order."""
+    rows = []
+    for purchase in purchases:
+        _, offer = trip_problem.offers[purchase.offer]
+        rows.append((trip_problem.problem.offers[purchase.offer].demand, offer, purchase))
+    rows.sort(key=lambda row: row[0])
+    return tuple(
+        TripItem(trip_problem.matches[demand], offer, purchase.quantity, purchase.price_minor)
+        for demand, offer, purchase in rows
+    )

@@ -1,0 +1,93 @@
+"""The per-connection state of a simulated node, including its catch-up exchanges.
+
+An exchange works as in the daemon: one request at a time, each response is committed before the next request, and the
+cursor advances only after that.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from coopnode.protocol.p2p.catchup import CatchUpExchange, SyncCheckpoint
+from coopnode.protocol.p2p.messages import PeerRequest
+from coopnode.protocol.p2p.session import PeerSession, SessionState
+from coopnode.simulator.network import ConnectionEndpoint
+
+NEVER_US = 1 << 62
+
+
+@dataclass(slots=True)
+class SimulatedCatchUp:
+    """A catch-up exchange in progress."""
+
+    catch_up: CatchUpExchange
+    saved_cursor: SyncCheckpoint | None
+    on_done: Callable[[], None]
+    pending_requests: deque[PeerRequest] = field(default_factory=deque)
+
+
+class SimulatedConnection:
+    """One connection of a simulated node."""
+
+    __slots__ = (
+        "answering",
+        "blocked",
+        "deadline_us",
+        "ended",
+        "endpoint",
+        "exchanges",
+        "inbox",
+        "instance",
+        "is_admitted",
+        "is_visit",
+        "last_request_us",
+        "opened_us",
+        "peer",
+        "peer_number",
+        "probe",
+        "probe_nonce",
+        "queued_requests",
+        "session",
+        "store_nonce",
+        "visit_end_us",
+    )
+
+    def __init__(self, endpoint: ConnectionEndpoint, session: PeerSession, now_us: int, *, visit: bool) -> None:
+        self.endpoint = endpoint
+        self.session = session
+        self.is_visit = visit
+        self.peer: bytes | None = None
+        self.peer_number = endpoint.remote.host.number
+        self.instance: bytes | None = None
+        self.store_nonce: bytes | None = None
+        self.opened_us = NEVER_US
+        self.is_admitted = False
+        self.last_request_us = now_us
+        self.visit_end_us = NEVER_US
+        """When a visit ends, unless the peer sends another request first."""
+        self.deadline_us = NEVER_US
+        self.blocked = False
+        """Whether reading is paused while items from this connection are being committed."""
+        self.ended = False
+        """Whether the connection has closed while buffered messages are still being read."""
+        self.inbox: deque[bytes] = deque()
+        self.queued_requests: list[PeerRequest] = []
+        self.answering = 0
+        self.exchanges: dict[int, SimulatedCatchUp] = {}
+        """Keyed by the ID of the request in flight."""
+        self.probe: Callable[[bool], None] | None = None
+        """Callback that receives the result of a liveness probe."""
+        self.probe_nonce = 0
+        """Nonce of that probe; a pong to an older ping may still arrive from a dead instance."""
+
+    @property
+    def is_outbound(self) -> bool:
+        """Whether this node dialed the connection."""
+        return self.endpoint.is_outbound
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the handshake is complete and the connection is still open."""
+        return self.session.state is SessionState.OPEN

@@ -1,0 +1,1 @@
+"""Workloads and fault scenarios for the network simulator."""

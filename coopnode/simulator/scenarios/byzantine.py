@@ -1,0 +1,309 @@
+"""Byzantine node behaviors, and the scenario in which a share of the nodes shows them.
+
+Each Byzantine node is a member with a valid key. Apart from its attack it behaves like an honest node.
+"""
+
+from __future__ import annotations
+
+from coopnode.p2p.request_handlers import handle_request
+from coopnode.protocol.limits import SHORT_ID_BYTES
+from coopnode.protocol.p2p.items import GossipItem
+from coopnode.protocol.p2p.messages import (
+    ChangesRequest,
+    ChangesResponse,
+    GraftMessage,
+    HaveMessage,
+    ItemsRequest,
+    ItemsResponse,
+    PeerRequest,
+    PruneMessage,
+    PushMessage,
+)
+from coopnode.simulator import metrics as simulator_metrics
+from coopnode.simulator.cluster import NodeFactory, SimulatedCluster
+from coopnode.simulator.connection import NEVER_US, SimulatedConnection
+from coopnode.simulator.coop import SimulatedMember
+from coopnode.simulator.ingest import SimulatedWriter
+from coopnode.simulator.metrics import SimulationMetrics, TrafficMeter
+from coopnode.simulator.node import SimulatedNode, SimulationEnvironment
+from coopnode.simulator.parameters import InvalidSimulationError, SimulationParameters
+from coopnode.simulator.scenarios.broadcast import CONVERGENCE_TIMEOUT_S, finish_run
+from coopnode.simulator.scheduler import SECOND
+from coopnode.simulator.storage import MemoryTransaction
+from coopnode.simulator.sync import SimulatedSync
+
+ATTACK_INTERVAL_US = 2 * SECOND
+"""Interval between attacks."""
+
+
+class ByzantineNode(SimulatedNode):
+    """Base class of nodes that attack periodically."""
+
+    is_honest = False
+
+    def __init__(
+        self, env: SimulationEnvironment, member: SimulatedMember, tx: MemoryTransaction, skew_ms: int
+    ) -> None:
+        self._next_attack_us = NEVER_US
+        super().__init__(env, member, tx, skew_ms)
+
+    def start(self) -> None:
+        """Start the node; the first attack follows after a delay."""
+        self._next_attack_us = self.scheduler.now_us + 10 * SECOND + int(ATTACK_INTERVAL_US * self.env.random.random())
+        super().start()
+        self.arm_timer(self._next_attack_us)
+
+    def tick(self, now_us: int) -> None:
+        """Attack if it is time."""
+        if self._next_attack_us <= now_us:
+            self._next_attack_us = now_us + ATTACK_INTERVAL_US
+            self.attack()
+        self.arm_timer(self._next_attack_us)
+
+    def attack(self) -> None:
+        """Perform one attack. Subclasses override this."""
+
+    def get_open_connections(self) -> list[SimulatedConnection]:
+        """Return the open, admitted connections."""
+        return [connection for connection in self.connections if connection.is_open and connection.is_admitted]
+
+    def get_current_rev(self) -> int:
+        """Return a revision for the current time."""
+        return self.now_ms() * 1_000
+
+
+class _WithholdingIngest(SimulatedWriter):
+    """Stores and announces other members' items but never delivers them."""
+
+    def broadcast_item(self, item: GossipItem, source: SimulatedConnection | None, *, pushed: bool) -> None:
+        """Broadcast own items normally and only announce the others."""
+        node = self._node
+        if item.author == node.member.member_id:
+            super().broadcast_item(item, source, pushed=pushed)
+            return
+        self._mark_seen(item.item_id)
+        for connection in node.connections:
+            if connection is not source and connection.is_open and connection.is_admitted:
+                node.send(connection, HaveMessage(item.item_id[:SHORT_ID_BYTES]))
+
+
+class _WithholdingSync(SimulatedSync):
+    """Claims to have no new items."""
+
+    def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
+        nonce = self._node.tables.meta.get("store_nonce") or bytes(8)
+        if isinstance(request, ChangesRequest):
+            seq = self._node.tables.gossip_items.get_last_seq()
+            self._node.send(connection, ChangesResponse(request.request, nonce, seq, True, False, [], [], []))
+        elif isinstance(request, ItemsRequest):
+            self._node.send(connection, ItemsResponse(request.request, [], [], []))
+        else:
+            super()._respond(connection, request)
+
+
+class WithholdingNode(ByzantineNode):
+    """Announces items but never relays them."""
+
+    def _create_ingest_writer(self) -> SimulatedWriter:
+        return _WithholdingIngest(self)
+
+    def _create_sync(self) -> SimulatedSync:
+        return _WithholdingSync(self)
+
+    def handle_control_message(
+        self, connection: SimulatedConnection, message: HaveMessage | GraftMessage | PruneMessage
+    ) -> None:
+        """Ignore GRAFT requests."""
+        if not isinstance(message, GraftMessage):
+            super().handle_control_message(connection, message)
+
+
+class _CensoringIngest(_WithholdingIngest):
+    """Relays everything except one member's items."""
+
+    def broadcast_item(self, item: GossipItem, source: SimulatedConnection | None, *, pushed: bool) -> None:
+        """Withhold the victim's items and relay the rest."""
+        node = self._node
+        if item.author == _get_victim_id(node.env):
+            super().broadcast_item(item, source, pushed=pushed)
+        else:
+            SimulatedWriter.broadcast_item(self, item, source, pushed=pushed)
+
+
+class _CensoringSync(SimulatedSync):
+    """Responds correctly, except that it omits one member's heads."""
+
+    def _respond(self, connection: SimulatedConnection, request: PeerRequest) -> None:
+        response = handle_request(self._node.tables.as_transaction(), request)
+        if isinstance(response, ChangesResponse | ItemsResponse):
+            env = self._node.env
+            response.heads[:] = [
+                data
+                for data in response.heads
+                if env.coop.cache.decode_head(data).stream.member_id != _get_victim_id(env)
+            ]
+        self._node.send(connection, response)
+
+
+def _get_victim_id(env: SimulationEnvironment) -> bytes:
+    """Return the member that all colluders censor: the last one, who is always honest."""
+    return env.coop.members[-1].member_id
+
+
+class ColludingNode(ByzantineNode):
+    """Behaves honestly except for censoring the same member as all other colluders."""
+
+    def _create_ingest_writer(self) -> SimulatedWriter:
+        return _CensoringIngest(self)
+
+    def _create_sync(self) -> SimulatedSync:
+        return _CensoringSync(self)
+
+
+class ForgingNode(ByzantineNode):
+    """Sends heads signed with the wrong key, with corrupt signatures, or for unknown members."""
+
+    def attack(self) -> None:
+        """Send invalid heads on every connection."""
+        coop, random = self.env.coop, self.env.random
+        other_count = len(coop.members) - 1
+        victim = coop.members[(self.number + 1 + random.randrange(other_count)) % (other_count + 1)]
+        content = random.randbytes(8)
+        wrong_key = coop.sign_head(victim, self.get_current_rev(), content, seed=self.member.seed)
+        valid = coop.sign_head(self.member, self.get_current_rev(), content)
+        corrupted = valid[:40] + bytes([valid[40] ^ 1]) + valid[41:]
+        outsider = SimulatedMember(
+            0, self.member.seed, coop.create_outsider_identity(random.randbytes(8)), self.member.instance
+        )
+        unknown = coop.sign_head(outsider, self.get_current_rev(), content)
+        # Correctly signed but unacceptable: dated an hour ahead, and from an epoch before its key.
+        ahead = coop.sign_head(self.member, self.get_current_rev() + 3_600_000_000, content)
+        wrong_epoch = coop.sign_head(self.member, self.get_current_rev(), content, epoch=0)
+        forged = [wrong_key, corrupted, unknown, ahead, wrong_epoch]
+        self.recorder.forged.update(
+            data for data in forged if data is not ahead or self.recorder.future_heads_are_forged
+        )
+        for connection in self.get_open_connections():
+            self.send(connection, PushMessage(forged, [], []))
+
+
+class EquivocatingNode(ByzantineNode):
+    """Sends different heads with the same version to each half of its peers."""
+
+    def attack(self) -> None:
+        """Publish two heads with one revision. Only once, since a later head would resolve the conflict."""
+        if self.member.member_id in self.recorder.equivocations:
+            return
+        coop, random = self.env.coop, self.env.random
+        connections = self.get_open_connections()
+        if len(connections) < 2:
+            return
+        rev = self.get_current_rev()
+        pair = [coop.sign_head(self.member, rev, random.randbytes(8)) for _ in range(2)]
+        self.recorder.equivocations[self.member.member_id] = (pair[0], pair[1])
+        for number, connection in enumerate(connections):
+            self.send(connection, PushMessage([pair[number % 2]], [], []))
+
+
+class FloodingNode(ByzantineNode):
+    """Publishes continuously and keeps resending known items."""
+
+    def attack(self) -> None:
+        """Publish twenty heads and resend stored items on every connection."""
+        for _ in range(20):
+            rev = self.get_current_rev() + self.env.random.randrange(1_000_000)
+            data = self.env.coop.sign_head(self.member, rev, self.env.random.randbytes(8))
+            for connection in self.get_open_connections():
+                self.send(connection, PushMessage([data], [], []))
+        stored = [item.data for item in self.tables.gossip_items.list_after(len(self.env.coop.members), 200)]
+        for connection in self.get_open_connections():
+            self.send(connection, PushMessage(stored, [], []))
+
+
+class _RecordingIngest(SimulatedWriter):
+    """Records every item for later replay."""
+
+    def broadcast_item(self, item: GossipItem, source: SimulatedConnection | None, *, pushed: bool) -> None:
+        """Relay the item and record it."""
+        node = self._node
+        assert isinstance(node, ReplayingNode)
+        node.recorded.append(item.data)
+        super().broadcast_item(item, source, pushed=pushed)
+
+
+class ReplayingNode(ByzantineNode):
+    """Replays other members' old items."""
+
+    def __init__(
+        self, env: SimulationEnvironment, member: SimulatedMember, tx: MemoryTransaction, skew_ms: int
+    ) -> None:
+        self.recorded: list[bytes] = []
+        super().__init__(env, member, tx, skew_ms)
+
+    def _create_ingest_writer(self) -> SimulatedWriter:
+        return _RecordingIngest(self)
+
+    def attack(self) -> None:
+        """Send the oldest recorded items on every connection."""
+        oldest = self.recorded[:50]
+        for connection in self.get_open_connections() if oldest else ():
+            self.send(connection, PushMessage(oldest, [], []))
+
+
+BYZANTINE_KINDS: dict[str, type[ByzantineNode]] = {
+    "withhold": WithholdingNode,
+    "forge": ForgingNode,
+    "equivocate": EquivocatingNode,
+    "flood": FloodingNode,
+    "replay": ReplayingNode,
+    "collude": ColludingNode,
+}
+INDEPENDENT_KINDS = tuple(name for name in BYZANTINE_KINDS if name != "collude")
+"""Kinds that do not depend on collusion."""
+
+
+def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, SimulationMetrics]:
+    """Let honest members publish while a share of the nodes runs the chosen attacks."""
+    names = [name.strip() for name in params.kinds.split(",") if name.strip()] or list(INDEPENDENT_KINDS)
+    for name in names:
+        if name not in BYZANTINE_KINDS:
+            raise InvalidSimulationError(
+                f"There are no liars of kind '{name}'. There are: {', '.join(BYZANTINE_KINDS)}."
+            )
+    count = int(params.nodes * params.share)
+    # The first members are Byzantine; the topology is random, so they need not be drawn.
+    kinds = {number: BYZANTINE_KINDS[names[number % len(names)]] for number in range(count)}
+
+    def get_node_factory(number: int) -> NodeFactory:
+        return kinds.get(number, SimulatedNode)
+
+    cluster = SimulatedCluster(params, get_node_factory)
+    cluster.start()
+    cluster.publish_all([cluster.random.choice(cluster.authors) for _ in range(params.warm)], params.interval_ms)
+    meter = TrafficMeter(cluster)
+    traces = cluster.publish_all(
+        [cluster.random.choice(cluster.authors) for _ in range(params.items)], params.interval_ms
+    )
+    all_delivered = cluster.run_until(lambda: cluster.is_fully_delivered(traces), CONVERGENCE_TIMEOUT_S)
+    traffic = meter.read()
+    # Stop the attackers, so that the honest nodes' states can be compared.
+    for number in kinds:
+        cluster.nodes[number].crash(resets=True)
+    metrics = finish_run(cluster, traces, meter, {"fault timed_out": 1.0, "brought": 0.2})
+    metrics["traffic"] = traffic
+    evidence_missing = sum(
+        not any(set(pair) == set(evidence) for evidence in node.tables.gossip_items.list_evidence())
+        for pair in cluster.recorder.equivocations.values()
+        for node in cluster.get_live_nodes()
+    )
+    metrics["scenario_figures"] = {
+        "liars": {name: sum(kind is BYZANTINE_KINDS[name] for kind in kinds.values()) for name in names},
+        "all_delivered_while_they_lied": all_delivered,
+        "forged": len(cluster.recorder.forged),
+        "forged_accepted": cluster.recorder.forged_accepted,
+        "links_dropped": cluster.recorder.banned_connections,
+        "equivocations": len(cluster.recorder.equivocations),
+        "evidence_missing": evidence_missing,
+        "delay_ms": simulator_metrics.summarize_distribution([delay for trace in traces for delay in trace.delays_ms]),
+    }
+    return cluster, metrics

@@ -1,0 +1,16 @@
+"""Persistence layer. All SQL lives here; networking, HTML and protocol decisions do not.
+
+`open_database` returns a `Database` with one writer connection and one reader connection per thread. Writes are durable
+on commit (WAL, synchronous=FULL).
+"""
+
+from coopnode.storage.database import (
+    Database,
+    StaleDatabaseError,
+    StorageError,
+    StorageUnavailableError,
+    Transaction,
+    open_database,
+)
+
+__all__ = ["Database", "StaleDatabaseError", "StorageError", "StorageUnavailableError", "Transaction", "open_database"]

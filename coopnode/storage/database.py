@@ -1,0 +1,321 @@
+"""Database connections and transactions.
+
+All writes go through `Database.write`, which runs a function in one transaction on the single writer connection. Reads
+use a per-thread connection, see the last committed state and never block the writer. The caller locks the data
+directory first, so there is no contention between processes.
+"""
+
+from __future__ import annotations
+
+import errno
+import sqlite3
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Concatenate, ParamSpec, TypeVar
+
+from coopnode.storage import versions
+from coopnode.storage.meta import MetaTable
+from coopnode.storage.tables.blocks import BlockTable
+from coopnode.storage.tables.catalogs import CatalogTable
+from coopnode.storage.tables.feed_sales import FeedSaleTable
+from coopnode.storage.tables.feeds import FeedTable
+from coopnode.storage.tables.goal_rooms import GoalRoomTable
+from coopnode.storage.tables.gossip_items import GossipItemTable
+from coopnode.storage.tables.messages import MessageTable
+from coopnode.storage.tables.notifications import NotificationTable
+from coopnode.storage.tables.orders import OrderTable
+from coopnode.storage.tables.peers import PeerTable
+from coopnode.storage.tables.pending_edits import PendingEditTable
+from coopnode.storage.tables.poll_archive import PollArchiveTable
+from coopnode.storage.tables.relay import RelayTable
+from coopnode.storage.tables.reorder_rules import ReorderRuleTable
+from coopnode.storage.tables.rfq_responses import RfqResponseTable
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.storage.tables.shopping import ShoppingTable
+from coopnode.storage.tables.storefronts import StorefrontTable
+from coopnode.storage.tables.treasury_sales import TreasurySaleTable
+from coopnode.storage.tables.treasury_totals import TreasuryTotalsTable
+from coopnode.storage.trie.chunk_cache import ChunkCache
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+WRITER_CACHE_KB = 16_000
+READER_CACHE_KB = 4_000
+"""Page cache per reader thread. Small, because readers mostly read each chunk once and the OS caches those."""
+
+
+class StorageError(Exception):
+    """The database cannot be used. The message tells the operator what to do."""
+
+
+class StorageUnavailableError(StorageError):
+    """Writes fail temporarily: the disk is full, read-only or failing, or the database server is unreachable.
+
+    Data on a local disk remains readable.
+    """
+
+
+class StaleDatabaseError(StorageError):
+    """The database no longer matches this process's in-memory state. The node must restart."""
+
+
+class WrappedStorageError(sqlite3.OperationalError):
+    """Wraps a `StorageError` from another backend as a sqlite3 exception."""
+
+    def __init__(self, storage_error: StorageError) -> None:
+        super().__init__(str(storage_error))
+        self.storage_error = storage_error
+
+
+@dataclass(frozen=True)
+class Transaction:
+    """The table accessors of one connection, passed to the functions run by `Database.read` and `Database.write`."""
+
+    connection: sqlite3.Connection
+    meta: MetaTable
+    gossip_items: GossipItemTable
+    catalogs: CatalogTable
+    blocks: BlockTable
+    poll_archive: PollArchiveTable
+    peers: PeerTable
+    pending_edits: PendingEditTable
+    sessions: SessionTable
+    shopping: ShoppingTable
+    feeds: FeedTable
+    reorder_rules: ReorderRuleTable
+    messages: MessageTable
+    relay: RelayTable
+    orders: OrderTable
+    treasury_sales: TreasurySaleTable
+    treasury_totals: TreasuryTotalsTable
+    storefronts: StorefrontTable
+    notifications: NotificationTable
+    feed_sales: FeedSaleTable
+    goal_rooms: GoalRoomTable
+    rfq_responses: RfqResponseTable
+
+
+class Database:
+    """An open SQLite database."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self._write_lock = threading.Lock()
+        self._local = threading.local()
+        self._chunk_cache = ChunkCache()
+        self.version = 0
+        """Incremented after each commit that changed any rows."""
+        self.write_error = ""
+        """Operator-facing reason for the last storage failure on write. Cleared by the next successful change."""
+        self.write_failures = 0
+        """Number of writes that failed because of a storage failure since startup."""
+        self._readers: list[sqlite3.Connection] = []
+        connection = self._connect(WRITER_CACHE_KB)
+        try:
+            self._migrate(connection)
+        except BaseException:
+            connection.close()
+            raise
+        self._writer = bind_tables(connection, self._chunk_cache)
+
+    def write(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* in a transaction that is durable when this returns.
+
+        Any exception rolls the transaction back and propagates. Raises StorageError if the disk is full or failing.
+        """
+        with self._write_lock:
+            return self._run_transaction(lambda: function(self._writer, *args, **kwargs))
+
+    def write_unsynced(self, function: Callable[[Transaction], T]) -> T:
+        """Like `write`, but without fsync. The data becomes durable with the next `write` at the latest.
+
+        A power failure may undo whole transactions; a process crash does not. Use it only for data that can be fetched
+        again and has not been acknowledged.
+        """
+        with self._write_lock:
+            self._writer.connection.execute("PRAGMA synchronous = NORMAL")
+            try:
+                return self._run_transaction(lambda: function(self._writer))
+            finally:
+                self._writer.connection.execute("PRAGMA synchronous = FULL")
+
+    def _run_transaction(self, work: Callable[[], T]) -> T:
+        """Run *work* in a write transaction. The caller must hold the write lock."""
+        connection = self._writer.connection
+        try:
+            changes_before = connection.total_changes
+            connection.execute("BEGIN IMMEDIATE")
+            result = work()
+            connection.execute("COMMIT")
+        except BaseException as error:
+            if connection.in_transaction:
+                with suppress(
+                    sqlite3.Error
+                ):  # A failing disk may reject the rollback too; the next BEGIN reports that.
+                    connection.execute("ROLLBACK")
+            self._writer.catalogs.clear_cache()
+            self._writer.gossip_items.clear_cache()
+            if isinstance(error, sqlite3.Error) or (isinstance(error, OSError) and error.errno in _DISK_ERROR_TEXTS):
+                storage_error = translate_error(error, self.path)
+                if isinstance(storage_error, (StorageUnavailableError, StaleDatabaseError)):
+                    self.write_error, self.write_failures = str(storage_error), self.write_failures + 1
+                raise storage_error from error
+            raise
+        if connection.total_changes != changes_before:
+            self.version, self.write_error = self.version + 1, ""
+        return result
+
+    def read(self, function: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """Run *function* in a consistent snapshot on this thread's reader connection."""
+        tx: Transaction | None = getattr(self._local, "tables", None)
+        if tx is None:
+            try:
+                connection = self._connect(READER_CACHE_KB)
+            except sqlite3.Error as error:
+                raise translate_error(error, self.path) from error
+            connection.execute("PRAGMA query_only = ON")
+            self._readers.append(connection)
+            tx = self._local.tables = bind_tables(connection, self._chunk_cache)
+        try:
+            tx.connection.execute("BEGIN")
+            return function(tx, *args, **kwargs)
+        except sqlite3.Error as error:
+            raise translate_error(error, self.path) from error
+        finally:
+            tx.catalogs.clear_prefetched()
+            if tx.connection.in_transaction:
+                tx.connection.execute("ROLLBACK")
+
+    def vacuum(self) -> None:
+        """Run VACUUM if at least a quarter of the pages are free. Takes about as long as copying the database."""
+        with self._write_lock:
+            connection = self._writer.connection
+            free_pages, total_pages = (
+                connection.execute(f"PRAGMA {name}").fetchone()[0] for name in ("freelist_count", "page_count")
+            )
+            if free_pages * 4 < total_pages:
+                return
+            try:
+                connection.execute("VACUUM")
+                connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            except sqlite3.Error as error:
+                raise translate_error(error, self.path) from error
+
+    def reset_sequences(self) -> None:
+        """Advance ID sequences past rows inserted with explicit IDs. SQLite does this automatically."""
+
+    def get_size_bytes(self) -> int:
+        """Return the size of the database on disk."""
+        return sum(file.stat().st_size for file in self.path.parent.glob(self.path.name + "*"))
+
+    def close(self) -> None:
+        """Close all connections, which checkpoints the write-ahead log."""
+        with self._write_lock:
+            for reader in self._readers:
+                reader.close()
+            self._writer.connection.close()
+
+    def _connect(self, cache_kb: int) -> sqlite3.Connection:
+        return _connect(self.path, cache_kb)
+
+    def _migrate(self, connection: sqlite3.Connection) -> None:
+        _migrate(connection)
+
+
+def open_database(path: Path, url: str = "") -> Database:
+    """Open or create the SQLite database at *path*, or the PostgreSQL database at *url*. Raises StorageError."""
+    try:
+        if url:
+            from coopnode.storage.postgres.database import PostgresDatabase
+
+            return PostgresDatabase(path, url)
+        return Database(path)
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
+
+
+def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
+    # Connections move between the threads of a pool, but only one thread uses each at a time.
+    connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=10)
+    connection.execute("PRAGMA journal_mode = WAL")
+    connection.execute("PRAGMA synchronous = FULL")
+    connection.execute("PRAGMA foreign_keys = ON")
+    connection.execute(f"PRAGMA cache_size = -{cache_kb}")
+    connection.execute("PRAGMA temp_store = FILE")  # Large imports sort on disk rather than in memory.
+    connection.execute("PRAGMA journal_size_limit = 67108864")
+    return connection
+
+
+def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Transaction:
+    """Return the table accessors for *connection*."""
+    return Transaction(
+        connection,
+        MetaTable(connection),
+        GossipItemTable(connection),
+        CatalogTable(connection, chunk_cache),
+        BlockTable(connection),
+        PollArchiveTable(connection),
+        PeerTable(connection),
+        PendingEditTable(connection),
+        SessionTable(connection),
+        ShoppingTable(connection),
+        FeedTable(connection),
+        ReorderRuleTable(connection),
+        MessageTable(connection),
+        RelayTable(connection),
+        OrderTable(connection),
+        TreasurySaleTable(connection),
+        TreasuryTotalsTable(connection),
+        StorefrontTable(connection),
+        NotificationTable(connection),
+        FeedSaleTable(connection),
+        GoalRoomTable(connection),
+        RfqResponseTable(connection),
+    )
+
+
+def _migrate(connection: sqlite3.Connection) -> None:
+    problem = versions.describe_newer_schema(connection)
+    if problem:
+        raise StorageError(problem)
+    versions.upgrade_schema(connection)
+
+
+_DISK_ERROR_TEXTS = {
+    errno.ENOSPC: "disk is full",
+    errno.EDQUOT: "disk is full",
+    errno.EFBIG: "disk is full",
+    errno.EROFS: "readonly",
+    errno.EIO: "disk I/O error",
+}
+"""Maps OS errors to SQLite's messages, since transactions also write small files next to the database."""
+
+
+def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError:
+    """Convert a SQLite or OS error into a `StorageError` that tells the operator what to do."""
+    if isinstance(error, WrappedStorageError):
+        return error.storage_error
+    text = _DISK_ERROR_TEXTS.get(error.errno or 0, "") if isinstance(error, OSError) else str(error)
+    if "disk is full" in text:
+        return StorageUnavailableError(
+            f"The disk is full: free some space for {path.parent} and try again. Nothing was lost."
+        )
+    if "locked" in text:
+        return StorageError(f"{path} is in use by another program. Stop it and try again.")
+    if "malformed" in text or "not a database" in text:
+        return StorageError(
+            f"{path} is damaged. Stop the node and run `coopnode doctor --repair`: it takes over what can be read, "
+            "and the other members' nodes have the rest."
+        )
+    if "readonly" in text or "unable to open" in text:
+        return StorageUnavailableError(f"{path} cannot be written. Check the rights of the data folder.")
+    if "disk I/O error" in text:
+        return StorageUnavailableError(
+            f"The disk fails to read or write {path}. Copy the data folder to another disk, "
+            "and run `coopnode doctor` there."
+        )
+    return StorageError(f"The database {path} failed: {text}")

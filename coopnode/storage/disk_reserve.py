@@ -1,0 +1,55 @@
+"""Disk reserve that lets a node start on a full disk.
+
+SQLite needs to write even to read, and the node must write the file through which clients find it. A filler file holds
+this space and is shrunk each time the node starts on a full disk, so that the node can respond and alert its operator.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from contextlib import suppress
+
+from coopnode.common.data_dir import DataDirectory
+
+STARTUP_BYTES = 1024 * 1024
+"""Space needed for one start and a few edits."""
+RESERVED_STARTS = 4
+"""Number of starts that the reserve covers, even if other programs use up the released space."""
+CHECK_INTERVAL_S = 60.0
+
+
+def is_disk_full(data_dir: DataDirectory) -> bool:
+    """Return whether there is less free space than a start needs."""
+    return data_dir.get_free_bytes() < STARTUP_BYTES
+
+
+def release_reserve(data_dir: DataDirectory) -> None:
+    """Release part of the reserve if the disk is full. The caller must hold the data directory lock."""
+    if not is_disk_full(data_dir):
+        return
+    with suppress(OSError):  # No reserve, or a read-only disk. Opening the node then reports the problem.
+        remaining_bytes = data_dir.disk_reserve.stat().st_size - STARTUP_BYTES
+        if remaining_bytes > 0:
+            os.truncate(data_dir.disk_reserve, remaining_bytes)
+        else:
+            data_dir.disk_reserve.unlink()
+
+
+def restore_reserve(data_dir: DataDirectory) -> None:
+    """Recreate the reserve if there is ample free space."""
+    size = STARTUP_BYTES * RESERVED_STARTS
+    with suppress(OSError):  # The disk may fill up at any moment.
+        if data_dir.get_free_bytes() > 4 * size and not (
+            data_dir.disk_reserve.exists() and data_dir.disk_reserve.stat().st_size >= size
+        ):
+            data_dir.disk_reserve.write_bytes(
+                os.urandom(size)
+            )  # Random data, because zeros take no space on compressing file systems.
+
+
+async def maintain_reserve(data_dir: DataDirectory) -> None:
+    """Restore the reserve periodically. Never returns."""
+    while True:
+        restore_reserve(data_dir)
+        await asyncio.sleep(CHECK_INTERVAL_S)

@@ -1,0 +1,245 @@
+"""Read-only integrity checks for a database that may be corrupt or in use by another process.
+
+SQLite detects torn pages but not altered bytes. Structure is therefore checked by SQLite, and contents by their hashes
+and signatures.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+import zlib
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from coopnode.protocol.catalog import head, trie
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.errors import ProtocolError
+from coopnode.storage import versions
+from coopnode.storage._sqlite_utils import Database
+from coopnode.storage.database import StorageError, Transaction, bind_tables, translate_error
+from coopnode.storage.migrations import migrations
+from coopnode.storage.postgres.dialect import get_table_layouts as tables_made
+from coopnode.storage.tables.catalogs import StreamState
+from coopnode.storage.trie.chunk_cache import ChunkCache
+from coopnode.storage.trie.collections import CollectionStore, StaleOutlineError
+from coopnode.storage.trie.outline import ChunkRow, TrieOutline
+
+DeadlineCheck = Callable[[], bool]
+"""Returns True once the time budget is used up."""
+PROGRESS_INTERVAL = 10_000
+"""SQLite VM instructions between deadline checks; less than a millisecond."""
+SIGNED_TABLES = {"item": "item_id", "letter": "letter_id", "room_entry": "entry_id", "archive": "item_id"}
+"""Tables of signed objects, mapped to the column that holds the object's hash."""
+LARGE_TABLES = ("item", "chunk", "recent", "ops", "chunk_entries", "chunk_body")
+"""Checked last, because the irreplaceable data is in the other tables."""
+CORRUPTION_ERRORS = (
+    sqlite3.Error,
+    ProtocolError,
+    ValueError,
+    TypeError,
+    LookupError,
+    OverflowError,
+    zlib.error,
+    StaleOutlineError,
+)
+"""Exceptions that reading corrupt rows can raise."""
+
+
+class SignedRow(NamedTuple):
+    """A row of one of the `SIGNED_TABLES`."""
+
+    rowid: int
+    kind: str
+    """The item kind for gossip items, otherwise the table name."""
+    member_id: bytes
+    """The author of a gossip item or direct message."""
+    data: bytes
+    private: bytes | None
+    """The private part bound to a direct message or goal room entry."""
+    has_valid_id: bool
+    """Whether the object's hash matches its stored ID."""
+
+
+@dataclass(frozen=True, slots=True)
+class StructureCheckResult:
+    """The result of SQLite's integrity check."""
+
+    corrupt_tables: tuple[str, ...]
+    """Tables with corrupt pages or indexes."""
+    is_complete: bool
+    """Whether all tables were checked before the deadline."""
+
+
+@contextmanager
+def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = False) -> Iterator[Transaction]:
+    """Open a database read-only, even if it is in use. With *url*, open the PostgreSQL database instead.
+
+    *ignore_schema_errors* skips tables whose schema is corrupt. Raises StorageError.
+    """
+    if url:
+        from coopnode.storage.postgres import database
+
+        with database.open_read_only(url) as tx:
+            yield tx
+        return
+    # SQLite would try to create a WAL file. In a read-only directory nothing can change, so open it as immutable.
+    uri_options = "" if os.access(path.parent, os.W_OK) else "&immutable=1"
+    try:
+        connection = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro{uri_options}", uri=True, isolation_level=None)
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
+    try:
+        if ignore_schema_errors:
+            connection.execute("PRAGMA writable_schema = ON")  # The connection is still read-only.
+        connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
+        yield bind_tables(connection, ChunkCache())
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
+    finally:
+        connection.close()
+
+
+def check_version(tx: Transaction) -> None:
+    """Raise StorageError if a newer version of coopnode wrote this database."""
+    try:
+        problem = versions.describe_newer_schema(tx.connection)
+    except sqlite3.Error:
+        return  # Corrupt; reported by the other checks.
+    if problem:
+        raise StorageError(problem)
+
+
+def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> StructureCheckResult:
+    """Run SQLite's integrity check on each table and its indexes until the deadline."""
+    corrupt_tables = list[str]()
+    connection: Any = tx.connection
+    if not isinstance(connection, sqlite3.Connection):
+        return StructureCheckResult((), is_complete=True)  # PostgreSQL checks its own pages.
+    names = [row[0] for row in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table' ORDER BY name")]
+    corrupt_tables += _find_schema_mismatches(connection, names)
+    connection.set_progress_handler(is_expired, PROGRESS_INTERVAL)
+    try:
+        for name in sorted(names, key=lambda table: LARGE_TABLES.index(table) if table in LARGE_TABLES else -1):
+            try:
+                results = connection.execute(f'PRAGMA integrity_check("{name}")').fetchall()
+            except sqlite3.OperationalError:
+                if is_expired():
+                    return StructureCheckResult(tuple(corrupt_tables), is_complete=False)
+                results = []
+            except sqlite3.DatabaseError:
+                results = []
+            if results != [("ok",)] and name not in corrupt_tables:
+                corrupt_tables.append(name)
+    finally:
+        connection.set_progress_handler(None, 0)
+    return StructureCheckResult(tuple(corrupt_tables), is_complete=True)
+
+
+def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) -> list[str]:
+    """Return the tables that are missing or whose columns differ from the migrations."""
+    reference: Any = Database(memory=True)
+    migrations.apply(reference)
+    applied = {row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")}
+    if applied != {row[0] for row in reference.execute("SELECT name FROM _sqlite_migrations")}:
+        return []  # An older database, which the next start will migrate.
+    expected_tables = [row[0] for row in reference.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
+    sql = "SELECT name, type, pk FROM pragma_table_info(?)"
+    return [
+        name
+        for name in expected_tables
+        if name not in names
+        or connection.execute(sql, (name,)).fetchall() != reference.execute(sql, (name,)).fetchall()
+    ]
+
+
+def iter_signed_rows(tx: Transaction, table: str) -> Iterator[SignedRow]:
+    """Yield the readable rows of one of the `SIGNED_TABLES`."""
+    kind = "kind" if table == "item" else f"'{table}'"
+    private = {"letter": "private", "room_entry": "words"}.get(table, "NULL")
+    author = {"item": "member_id", "letter": "author"}.get(table, "x''")
+    try:
+        for rowid, row_kind, member_id, object_id, data, private_data in tx.connection.execute(
+            f"SELECT {tables_made()[table].order_key[0]}, {kind}, {author}, {SIGNED_TABLES[table]}, data, "
+            f"{private} FROM {table}"
+        ):
+            try:
+                has_valid_id = signing.parse_signed_object(data, len(data)).object_id == object_id
+            except CORRUPTION_ERRORS:
+                has_valid_id = False
+            yield SignedRow(rowid, row_kind, member_id, data, private_data, has_valid_id)
+    except sqlite3.DatabaseError:
+        return  # `check_structure` reports the table.
+
+
+def iter_corrupt_streams(tx: Transaction, is_expired: DeadlineCheck, first_member_id: bytes) -> Iterator[StreamState]:
+    """Yield the streams that do not match their signed heads, starting with those of *first_member_id*."""
+    try:
+        streams = tx.catalogs.list_streams()
+    except CORRUPTION_ERRORS:
+        return  # `check_structure` reports the table.
+    for state in sorted(streams, key=lambda candidate: candidate.stream.member_id != first_member_id):
+        try:
+            if state.desync is None and not _matches_head(tx, state, is_expired):
+                yield state
+        except TimeoutError:
+            return
+
+
+def _matches_head(tx: Transaction, state: StreamState, is_expired: DeadlineCheck) -> bool:
+    try:
+        if state.head is None or head.decode_head(state.head).state_root != state.root:
+            return False
+        tries = CollectionStore(tx.connection)
+        for collection in state.collections.values():
+            if (
+                collection.is_local
+                and _recompute_outline(tries, collection.collection_id, collection.local_summary.hash, is_expired).root
+                != collection.summary
+            ):
+                return False
+    except CORRUPTION_ERRORS:
+        return False
+    return True
+
+
+def _recompute_outline(
+    tries: CollectionStore, collection_id: int, root: bytes, is_expired: DeadlineCheck
+) -> TrieOutline:
+    """Recompute a collection's outline from its records. Raises ValueError if they do not match the stored entries."""
+    chunk_rows = {}
+    for prefix in tries.list_chunk_prefixes(collection_id):
+        if is_expired():
+            raise TimeoutError
+        packed = trie.make_entries(tries.get_records_by_prefix(collection_id, prefix))
+        if packed != tries.get_entries(collection_id, root, prefix):
+            raise ValueError(prefix)
+        chunk_rows[prefix] = ChunkRow(0, trie.summarize_entries(packed, len(prefix)), 0)
+        if chunk_rows[prefix].summary != tries.get_outline(collection_id, root).chunks[prefix].summary:
+            raise ValueError(prefix)
+    return TrieOutline(chunk_rows)
+
+
+def iter_intact_records(tx: Transaction, state: StreamState) -> Iterator[tuple[str, bytes, bytes]]:
+    """Yield (collection, key, value) for the records of a corrupt catalog that still match their stored hashes."""
+    tries = CollectionStore(tx.connection)
+    for name, collection in state.collections.items():
+        for prefix in tries.list_chunk_prefixes(collection.collection_id) if collection.is_local else ():
+            try:
+                rows = tries.get_records_by_prefix(collection.collection_id, prefix)
+                signed = (
+                    tries.get_outline(collection.collection_id, collection.local_summary.hash).chunks[prefix].summary
+                )
+                if trie.summarize_entries(trie.make_entries(rows), len(prefix)) == signed:
+                    yield from ((name, key, value) for key, value in rows)
+                    continue
+                entries = tries.get_entries(collection.collection_id, collection.local_summary.hash, prefix)
+            except CORRUPTION_ERRORS:
+                continue
+            for key, value in rows:
+                entry = trie.make_entries([(key, value)])
+                if trie.find_entry(entries, entry[: trie.HASH_BYTES]) == entry:
+                    yield name, key, value

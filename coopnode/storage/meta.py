@@ -1,0 +1,45 @@
+"""Key-value metadata, such as the database nonce, co-op ID, clocks and checkpoints."""
+
+from __future__ import annotations
+
+import sqlite3
+
+
+class MetaTable:
+    """Access to the `meta` and `refusal` tables."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+
+    def get(self, name: str) -> bytes | None:
+        """Return the value of *name*, or None."""
+        row = self._connection.execute("SELECT value FROM meta WHERE name = ?", (name,)).fetchone()
+        return None if row is None else bytes(row[0])
+
+    def set(self, name: str, value: bytes | None) -> None:
+        """Set *name*, or delete it if *value* is None."""
+        if value is None:
+            self._connection.execute("DELETE FROM meta WHERE name = ?", (name,))
+        else:
+            self._connection.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (name, value))
+
+    def get_int(self, name: str) -> int:
+        """Return an integer stored with `set_int`, or 0 if it is unset."""
+        value = self.get(name)
+        return 0 if value is None else int(value)
+
+    def set_int(self, name: str, value: int) -> None:
+        """Store an integer."""
+        self.set(name, str(value).encode())
+
+    def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
+        """Count a rejection by reason. Only the latest detail text is kept."""
+        self._connection.execute(
+            "INSERT INTO refusal VALUES (?, 1, ?, ?) ON CONFLICT (reason) DO UPDATE SET"
+            " count = refusal.count + 1, last_ms = excluded.last_ms, last_detail = excluded.last_detail",
+            (reason, now_ms, detail[:300]),
+        )
+
+    def get_rejection_counts(self) -> dict[str, int]:
+        """Return the number of rejections per reason."""
+        return dict(self._connection.execute("SELECT reason, count FROM refusal ORDER BY reason").fetchall())

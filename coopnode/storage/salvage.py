@@ -1,0 +1,179 @@
+"""Copies every readable row of a corrupt database into a new one.
+
+Rows are read in key order, skipping unreadable pages. The original is never modified. The doctor verifies the salvaged
+rows afterwards.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.orders import events
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.storage.database import Transaction, open_database
+from coopnode.storage.integrity import iter_signed_rows, open_read_only
+
+MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
+SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100
+PARENT_TABLES = (
+    ("collection.stream_id", "stream"),
+    ("ops.stream_id", "stream"),
+    ("chunk.collection_id", "collection"),
+    ("recent.collection_id", "collection"),
+    ("chunk_entries.chunk_id", "chunk"),
+    ("chunk_body.chunk_id", "chunk"),
+)
+"""(foreign key column, parent table) for catalog data, ordered from parents to children."""
+MAX_PADDING_FACTOR = 100
+"""A header that claims a file this many times larger is itself corrupt."""
+
+
+def salvage_database(source: Path, target: Path) -> Counter[str]:
+    """Copy the readable rows of *source* into a new database, and return the row count per table.
+
+    Raises StorageError if nothing can be read or the disk is full.
+    """
+    open_database(target).close()  # Creates the current schema.
+    row_counts: Counter[str] = Counter()
+    with open_read_only(source, ignore_schema_errors=True) as old:
+        new = sqlite3.connect(target, isolation_level=None)
+        try:
+            new.execute("PRAGMA synchronous = FULL")
+            new.execute("BEGIN")
+            for (name,) in new.execute(
+                "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE '%sqlite_%'"
+            ).fetchall():
+                row_counts[name] = _copy_table(old.connection, new, name)
+            new.execute("COMMIT")
+        finally:
+            new.close()
+    return row_counts
+
+
+def delete_orphans(tx: Transaction) -> None:
+    """Delete catalog rows whose parent is missing, because the parent's ID will be reused."""
+    tx.connection.execute("PRAGMA defer_foreign_keys = ON")  # Until the orphans' own children are deleted too.
+    for foreign_key, parent_table in PARENT_TABLES:
+        table, column = foreign_key.split(".")
+        tx.connection.execute(f"DELETE FROM {table} WHERE {column} NOT IN (SELECT id FROM {parent_table})")
+
+
+def pad_truncated_file(path: Path) -> None:
+    """Pad a truncated database file with zeros. SQLite cannot read a file that is shorter than its header says."""
+    with path.open("r+b") as file:
+        header = file.read(HEADER_BYTES)
+        if header[: len(SQLITE_MAGIC)] != SQLITE_MAGIC:
+            return
+        page_bytes = int.from_bytes(header[16:18], "big")
+        expected_size = int.from_bytes(header[28:32], "big") * (page_bytes if page_bytes > 1 else 65_536)
+        if path.stat().st_size < expected_size <= MAX_PADDING_FACTOR * path.stat().st_size:
+            file.truncate(expected_size)
+
+
+def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
+    """Schedule all orders and goal rooms for reprocessing, since their derived state may have been lost."""
+    for row in iter_signed_rows(tx, "letter"):
+        message = messages.decode_direct_message(row.data)
+        if message.kind == events.ORDER_MESSAGE_KIND:
+            tx.orders.defer(message.thread_id, now_ms)
+    for (room_id,) in tx.connection.execute("SELECT DISTINCT room FROM room_entry").fetchall():
+        tx.goal_rooms.add_room(room_id, now_ms)
+        tx.goal_rooms.set_delivery_pending(room_id)
+
+
+def delete_signed_rows(tx: Transaction, table: str, rowids: list[int]) -> None:
+    """Delete signed objects that failed verification."""
+    tx.connection.executemany(f"DELETE FROM {table} WHERE rowid = ?", ((rowid,) for rowid in rowids))
+
+
+def delete_stream(tx: Transaction, stream: StreamId) -> None:
+    """Delete a stream's records and its latest head, so that it is fetched from scratch."""
+    state = tx.catalogs.get_stream(stream)
+    if state is not None:
+        tx.catalogs.delete_stream_data(state)
+    slot = stream.member_id + bytes([stream.number])
+    tx.connection.execute("DELETE FROM item WHERE kind = ? AND slot = ?", (ItemKind.HEAD.value, slot))
+
+
+def _copy_table(old: sqlite3.Connection, new: sqlite3.Connection, table: str) -> int:
+    """Copy the readable rows of one table and return their number."""
+    table_info = new.execute(f'PRAGMA table_info("{table}")').fetchall()
+    try:
+        old_columns = [row[1] for row in old.execute(f'PRAGMA table_info("{table}")')]
+    except sqlite3.DatabaseError:
+        return 0
+    # Match columns by position, since names may be corrupt. New columns come last, and an older database lacks them.
+    columns = [row[1] for row in table_info][: len(old_columns)]
+    if not columns:
+        return 0
+    select_list = ", ".join('"{}"'.format(column.replace('"', '""')) for column in old_columns[: len(columns)])
+    column_list, placeholders = ", ".join(columns), ", ".join("?" * len(columns))
+    insert = f"INSERT OR IGNORE INTO {table} ({column_list}) VALUES ({placeholders})"
+    count = 0
+    for row in _iter_readable_rows(old, new, table, select_list, [row[1] for row in table_info if row[5]]):
+        try:
+            count += new.execute(insert, row).rowcount
+        except (sqlite3.IntegrityError, UnicodeError):
+            continue  # The value's type is corrupt.
+    return count
+
+
+def _iter_readable_rows(
+    old: sqlite3.Connection, new: sqlite3.Connection, table: str, column_list: str, key: list[str]
+) -> Iterator[Any]:
+    """Yield the readable rows of a table."""
+    try:
+        new.execute(f"SELECT rowid FROM {table} LIMIT 0")
+    except sqlite3.OperationalError:  # A WITHOUT ROWID table: read from both ends up to the corruption.
+        for order in ("ASC", "DESC"):
+            order_by = ", ".join(f"{column} {order}" for column in key)
+            try:
+                yield from old.execute(f"SELECT {column_list} FROM {table} ORDER BY {order_by}")
+            except sqlite3.DatabaseError:
+                continue
+            return
+        return
+    after: int | None = MIN_ROWID
+    while after is not None:
+        try:
+            for rowid, *row in old.execute(
+                f"SELECT rowid, {column_list} FROM {table} WHERE rowid > ? ORDER BY rowid",
+                (after,),
+            ):
+                after = rowid
+                yield row
+            return
+        except sqlite3.DatabaseError:
+            after = _find_next_readable(
+                old, f"SELECT {column_list} FROM {table} WHERE rowid > ? ORDER BY rowid LIMIT 1", after
+            )
+
+
+def _find_next_readable(old: sqlite3.Connection, sql: str, after: int) -> int | None:
+    """Binary search for the lowest rowid above *after* from which reading can resume. Return None if there is none."""
+
+    def is_readable(rowid: int) -> bool:
+        try:
+            return old.execute(sql, (rowid,)).fetchone() is not None
+        except sqlite3.DatabaseError:
+            return False
+
+    low, step = max(after, 0), 1
+    while not is_readable(low + step):
+        step *= 2
+        if low + step > MAX_ROWID:
+            return None
+    high, low = low + step, low + step // 2
+    while high - low > 1:
+        middle = (low + high) // 2
+        if is_readable(middle):
+            high = middle
+        else:
+            low = middle
+    return high

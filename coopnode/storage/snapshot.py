@@ -1,0 +1,51 @@
+"""Consistent online snapshots of the database, and integrity checks of them."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from pathlib import Path
+
+from coopnode.storage.database import StorageError, Transaction, translate_error
+
+
+def create_snapshot(tx: Transaction, path: Path) -> None:
+    """Copy the database as seen by *tx* to *path* with mode 0600, replacing any existing file.
+
+    *tx* must be read-only: SQLite would wait forever for a write transaction to end.
+    """
+    assert tx.connection.execute("PRAGMA query_only").fetchone()[0], "a copy is made while reading"
+    path.unlink(missing_ok=True)
+    os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600))
+    target = sqlite3.connect(path)
+    try:
+        target.execute("PRAGMA synchronous = OFF")  # The backup that contains this copy is synced separately.
+        tx.connection.backup(target)
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
+    finally:
+        target.close()
+
+
+def checkpoint_wal(path: Path) -> None:
+    """Checkpoint the write-ahead log of an unused database, so that the main file is complete."""
+    connection = sqlite3.connect(path)
+    try:
+        connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
+    finally:
+        connection.close()
+
+
+def verify_snapshot(path: Path) -> None:
+    """Run SQLite's integrity check on a snapshot. Raises StorageError if it is corrupt."""
+    connection = sqlite3.connect(path)
+    try:
+        results = [row[0] for row in connection.execute("PRAGMA integrity_check(1)")]
+    except sqlite3.DatabaseError as error:
+        results = [str(error)]
+    finally:
+        connection.close()
+    if results != ["ok"]:
+        raise StorageError(f"The database in this backup is damaged ({results[0]}). Take another backup.")

@@ -1,0 +1,1 @@
+"""SQL queries, one module for each group of tables."""

@@ -1,0 +1,446 @@
+"""The local replica of each stream: its head, its collections and recent deltas.
+
+A partial replica stores only the signed summaries of the collections it omits (`remote_summaries`), so its state root
+still equals the signed one. Heads are verified by the ingest and sync code, using the roots computed here.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from coopnode.protocol.catalog import records, trie
+from coopnode.protocol.catalog.chunks import CatalogDelta
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.catalog.trie import EMPTY_HASH, EMPTY_SUMMARY, SubtreeSummary
+from coopnode.protocol.limits import CHUNK_ENTRIES, MAX_CHUNK_BYTES, MIB, STREAM_PUBLIC
+from coopnode.protocol.p2p.pull import SubtreeReplacement
+from coopnode.storage.postgres.prefetch import RecordPrefetcher
+from coopnode.storage.trie.chunk_cache import ChunkCache
+from coopnode.storage.trie.collections import CollectionChanges, CollectionStore
+from coopnode.storage.trie.scan import ScanBatch, scan_collection
+
+MAX_DELTA_BYTES = 8 * MIB
+"""Size of the deltas retained per stream. Peers that are further behind use trie sync."""
+MAX_DELTA_COUNT = 4_096
+"""Maximum number of heads for which deltas are retained."""
+
+
+@dataclass(frozen=True, slots=True)
+class CollectionRow:
+    """A collection's row ID and summary, and whether its records are stored locally."""
+
+    collection_id: int
+    summary: SubtreeSummary
+    is_local: bool = True
+
+    @property
+    def local_summary(self) -> SubtreeSummary:
+        """The summary of the locally stored records."""
+        return self.summary if self.is_local else EMPTY_SUMMARY
+
+
+@dataclass(frozen=True, slots=True)
+class StreamState:
+    """The stored state of a stream. `head` is its signed head, or None before the first sync completes."""
+
+    stream_id: int
+    stream: StreamId
+    head: bytes | None
+    collections: Mapping[str, CollectionRow]
+    desync: str | None
+
+    @property
+    def all_summaries(self) -> dict[str, SubtreeSummary]:
+        """Summaries of all non-empty collections by name, whether local or remote."""
+        return {name: collection.summary for name, collection in self.collections.items() if collection.summary.count}
+
+    @property
+    def local_summaries(self) -> dict[str, SubtreeSummary]:
+        """Summaries of the non-empty collections whose records are stored locally."""
+        return {
+            name: collection.summary
+            for name, collection in self.collections.items()
+            if collection.is_local and collection.summary.count
+        }
+
+    @property
+    def remote_summaries(self) -> dict[str, SubtreeSummary]:
+        """Signed summaries of the collections whose records are not stored locally."""
+        return {name: collection.summary for name, collection in self.collections.items() if not collection.is_local}
+
+    @property
+    def root(self) -> bytes:
+        """The state root over all collections, local and remote."""
+        return trie.compute_state_root(self.all_summaries)
+
+
+class CatalogTable:
+    """Access to streams and their records on one connection."""
+
+    def __init__(self, connection: sqlite3.Connection, chunk_cache: ChunkCache | None = None) -> None:
+        self._db = connection
+        self._tries = CollectionStore(connection, chunk_cache)
+        self._prefetcher = RecordPrefetcher(connection, chunk_cache or ChunkCache())
+
+    def clear_cache(self) -> None:
+        """Discard cached data after a rollback."""
+        self._tries.clear_cache()
+
+    # Reads
+
+    def get_stream(self, stream: StreamId) -> StreamState | None:
+        """Return the stored state of *stream*, or None if it is unknown."""
+        row = self._db.execute(
+            "SELECT id, head, desync FROM stream WHERE member_id = ? AND number = ?", (stream.member_id, stream.number)
+        ).fetchone()
+        if row is None:
+            return None
+        collections = {
+            name: CollectionRow(collection_id, SubtreeSummary(count, size, root), bool(is_local))
+            for collection_id, name, count, size, root, is_local in self._db.execute(
+                "SELECT id, name, count, size, root, here FROM collection WHERE stream_id = ?", (row[0],)
+            )
+        }
+        return StreamState(row[0], stream, row[1], collections, row[2])
+
+    def list_streams(self, *, include_incomplete: bool = False) -> list[StreamState]:
+        """Return all streams that have a head and, with *include_incomplete*, those still being fetched."""
+        rows = self._db.execute(
+            "SELECT member_id, number FROM stream WHERE head IS NOT NULL OR ? = 1 ORDER BY id", (include_incomplete,)
+        ).fetchall()
+        return [
+            state for member_id, number in rows if (state := self.get_stream(StreamId(member_id, number))) is not None
+        ]
+
+    def iter_stream_totals(self) -> Iterator[tuple[StreamId, bytes, int, int, str | None]]:
+        """Yield (stream, head, record count, bytes, desync reason) for every stream that has a head."""
+        rows = self._db.execute(
+            "SELECT s.member_id, s.number, s.head, coalesce(sum(c.count), 0), coalesce(sum(c.size), 0), s.desync"
+            " FROM stream s LEFT JOIN collection c ON c.stream_id = s.id WHERE s.head IS NOT NULL GROUP BY s.id"
+        )
+        for member_id, number, head, count, size, desync in rows:
+            yield StreamId(member_id, number), head, count, size, desync
+
+    def list_changed_since(self, seq: int) -> list[tuple[StreamId, int]]:
+        """Return (stream, sequence number) for each stream that changed after change *seq*."""
+        rows = self._db.execute(
+            "SELECT member_id, number, changed_seq FROM stream WHERE changed_seq > ? ORDER BY changed_seq", (seq,)
+        )
+        return [(StreamId(member_id, number), changed_seq) for member_id, number, changed_seq in rows]
+
+    def list_chunk_prefixes(self, stream: StreamId, collection: str) -> list[str]:
+        """Return the sorted prefixes of a collection's chunks."""
+        state = self.get_stream(stream)
+        if state is None or collection not in state.collections:
+            return []
+        return self._tries.list_chunk_prefixes(state.collections[collection].collection_id)
+
+    def get_records_by_prefix(self, stream: StreamId, collection: str, prefix: str) -> list[tuple[bytes, bytes]]:
+        """Return the (key, value) pairs of the chunk at *prefix*, or an empty list if there is no such chunk."""
+        state = self.get_stream(stream)
+        if state is None or collection not in state.collections:
+            return []
+        return self._tries.get_records_by_prefix(state.collections[collection].collection_id, prefix)
+
+    def scan(self, stream: StreamId, collection: str, start: str, batch_size: int) -> ScanBatch:
+        """Return about *batch_size* records of a complete state, from position *start*. Start with ""."""
+        state = self.get_stream(stream)
+        if state is None or state.head is None or collection not in state.collections:
+            return ScanBatch({}, None)
+        return scan_collection(self._db, state.collections[collection].collection_id, start, batch_size)
+
+    def get_chunk_outline(self, state: StreamState, collection: str) -> dict[str, tuple[int, int]]:
+        """Return {prefix: (chunk ID, overlay size)} for a collection's chunks."""
+        rows = self._db.execute(
+            "SELECT prefix, chunk.id, recent FROM chunk JOIN collection ON collection.id = collection_id"
+            " WHERE stream_id = ? AND name = ? AND staged = 0",
+            (state.stream_id, collection),
+        )
+        return {prefix: (chunk_id, overlay_count) for prefix, chunk_id, overlay_count in rows}
+
+    def iter_overlay(self, state: StreamState, collection: str) -> Iterator[tuple[bytes, bytes | None]]:
+        """Yield (key, value) for all overlay changes of a collection. A value of None is a deletion."""
+        yield from self._db.execute(
+            "SELECT key, value FROM recent JOIN collection ON id = collection_id WHERE stream_id = ? AND name = ?",
+            (state.stream_id, collection),
+        )
+
+    def get_last_change_seq(self) -> int:
+        """Return the sequence number of the latest change to any stream."""
+        row = self._db.execute("SELECT coalesce(max(changed_seq), 0) FROM stream").fetchone()
+        return int(row[0])
+
+    def get_stream_change_seq(self, stream: StreamId) -> int:
+        """Return the sequence number of the latest change to one stream."""
+        row = self._db.execute("SELECT changed_seq FROM stream WHERE member_id = ? AND number = ?", stream).fetchone()
+        return 0 if row is None else int(row[0])
+
+    def count_records(self, collection: str) -> int:
+        """Return the number of locally stored records in all members' collections of this name."""
+        row = self._db.execute(
+            "SELECT coalesce(sum(c.count), 0) FROM collection c JOIN stream s ON s.id = c.stream_id"
+            " WHERE c.name = ? AND c.here = 1 AND s.head IS NOT NULL",
+            (collection,),
+        ).fetchone()
+        return int(row[0])
+
+    def get_collection_roots(self, collection: str) -> dict[bytes, bytes]:
+        """Return the root hash of each member's locally stored collection of this name, by member ID."""
+        rows = self._db.execute(
+            "SELECT s.member_id, c.root FROM collection c JOIN stream s ON s.id = c.stream_id"
+            " WHERE c.name = ? AND c.here = 1 AND s.number = ?",
+            (collection, records.get_stream_number(collection)),
+        )
+        return {bytes(member_id): bytes(root) for member_id, root in rows}
+
+    def prefetch_listings(self, listings: Iterable[tuple[bytes, str]]) -> None:
+        """Prefetch listings, given as (member ID, SKU), and their stock for this snapshot.
+
+        Saves PostgreSQL round trips.
+        """
+        stream_skus = ((StreamId(member_id, STREAM_PUBLIC), sku) for member_id, sku in listings)
+        self._prefetcher.prefetch(
+            locator
+            for stream, sku in stream_skus
+            for locator in (
+                (stream, LISTING, records.make_listing_key(sku)),
+                (stream, STOCK, records.make_stock_key(sku)),
+            )
+        )
+
+    def clear_prefetched(self) -> None:
+        """Discard prefetched records at the end of the snapshot."""
+        self._prefetcher.clear()
+
+    def get(self, stream: StreamId, collection: str, key: bytes) -> bytes | None:
+        """Return the value of a record, or None."""
+        if (locator := (stream, collection, key)) in self._prefetcher.records:
+            return self._prefetcher.records[locator]
+        row = self._db.execute(
+            "SELECT c.id FROM collection c JOIN stream s ON s.id = c.stream_id"
+            " WHERE s.member_id = ? AND s.number = ? AND c.name = ?",
+            (stream.member_id, stream.number, collection),
+        ).fetchone()
+        return None if row is None else self._tries.get(row[0], key)
+
+    def get_from_state(self, state: StreamState, collection: str, key: bytes) -> bytes | None:
+        """Like `get`, but faster for many reads. *state* must come from the same snapshot."""
+        if (locator := (state.stream, collection, key)) in self._prefetcher.records:
+            return self._prefetcher.records[locator]
+        stored = state.collections.get(collection)
+        return None if stored is None else self._tries.get(stored.collection_id, key)
+
+    def iter_records(self, stream: StreamId, collection: str) -> Iterator[tuple[bytes, bytes]]:
+        """Yield (key, value) for all records of a collection."""
+        state = self.get_stream(stream)
+        if state is not None and collection in state.collections:
+            yield from self._tries.iter_records(state.collections[collection].collection_id)
+
+    def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
+        """Return the records of a chunk's body, or None if the chunk has been replaced."""
+        return self._tries.get_chunk_records(chunk_id)
+
+    def get_summary(self, state: StreamState, collection: str, prefix: str) -> SubtreeSummary:
+        """Return the summary of the subtree at *prefix*."""
+        stored = state.collections.get(collection)
+        return (
+            EMPTY_SUMMARY
+            if stored is None
+            else self._tries.get_summary(stored.collection_id, stored.local_summary.hash, prefix)
+        )
+
+    def get_entries(self, state: StreamState, collection: str, prefix: str) -> bytes:
+        """Return the trie entries under *prefix*."""
+        stored = state.collections.get(collection)
+        return (
+            b"" if stored is None else self._tries.get_entries(stored.collection_id, stored.local_summary.hash, prefix)
+        )
+
+    def get_trie_node(self, state: StreamState, collection: str, prefix: str) -> bytes | list[SubtreeSummary]:
+        """Return a subtree for a peer: an encoded chunk if it fits in one, otherwise its sixteen child summaries."""
+        summary = self.get_summary(state, collection, prefix)
+        stored = state.collections.get(collection)
+        if stored is None or (summary.count <= CHUNK_ENTRIES and summary.size <= MAX_CHUNK_BYTES):
+            if stored is None:
+                return b""
+            return self._tries.get_encoded_chunk(stored.collection_id, stored.local_summary.hash, prefix)
+        return [self.get_summary(state, collection, prefix + nibble) for nibble in trie.HEX]
+
+    # Writes
+
+    def get_or_create_stream(self, stream: StreamId) -> StreamState:
+        """Return the stored state of *stream*, creating an empty one if necessary."""
+        self._db.execute("INSERT OR IGNORE INTO stream (member_id, number) VALUES (?, ?)", stream)
+        state = self.get_stream(stream)
+        assert state is not None
+        return state
+
+    def apply_deltas(
+        self, state: StreamState, deltas: CatalogDelta
+    ) -> tuple[StreamState, dict[str, CollectionChanges]]:
+        """Write and delete records, and return the new state and the changes. The caller must verify the root."""
+        changed: dict[str, CollectionChanges] = {}
+        for name, changes in deltas.items():
+            collection = self._get_or_create_collection(state, name)
+            summary, changed[name] = self._tries.apply_changes(
+                collection.collection_id, collection.local_summary.hash, changes
+            )
+            self._set_summary(collection.collection_id, summary)
+        return self._reload(state), changed
+
+    def stage_subtree(self, state: StreamState, change: SubtreeReplacement) -> int:
+        """Store a verified subtree until the sync completes, and return its chunk ID."""
+        collection = self._get_or_create_collection(state, change.collection)
+        entries = b"" if change.chunk is None else change.chunk.entries
+        return self._tries.stage_subtree(
+            collection.collection_id, change.prefix, change.summary, entries, change.packed
+        )
+
+    def get_staged_summary(self, state: StreamState, collection: str, prefix: str) -> SubtreeSummary:
+        """Return the summary that a subtree will have once the staged subtrees are committed."""
+        stored = state.collections.get(collection)
+        if stored is None:
+            return EMPTY_SUMMARY
+        staged = self._tries.get_staged_summary(stored.collection_id, prefix)
+        return staged if staged is not None else self.get_summary(state, collection, prefix)
+
+    def commit_staged(
+        self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary] | None = None
+    ) -> tuple[StreamState, dict[str, CollectionChanges]]:
+        """Commit the staged subtrees, and return the new state and the changes per collection.
+
+        For the collections in *remote_summaries*, only the signed summary is stored.
+        """
+        remote_summaries = remote_summaries or {}
+        state, changed = self.mark_remote(state, remote_summaries)
+        for name, collection in state.collections.items():
+            if name not in remote_summaries:
+                summary, changed[name] = self._tries.commit_staged(
+                    collection.collection_id, collection.local_summary.hash
+                )
+                self._set_summary(collection.collection_id, summary)
+        return self._reload(state), changed
+
+    def mark_remote(
+        self, state: StreamState, remote_summaries: Mapping[str, SubtreeSummary]
+    ) -> tuple[StreamState, dict[str, CollectionChanges]]:
+        """Delete the records of these collections but keep their signed summaries.
+
+        Return the new state and the changes.
+        """
+        changed: dict[str, CollectionChanges] = {}
+        for name, signed in remote_summaries.items():
+            collection = self._get_or_create_collection(state, name)
+            if collection.is_local:
+                self._delete_records(collection.collection_id)
+                changed[name] = CollectionChanges(is_reset=True)
+            self._set_summary(collection.collection_id, signed, is_local=False)
+        return (self._reload(state) if remote_summaries else state), changed
+
+    def delete_stream_data(self, state: StreamState) -> dict[str, CollectionChanges]:
+        """Delete a stream's records, deltas and head, and return the changes."""
+        for collection in state.collections.values():
+            self._delete_records(collection.collection_id)
+        for table in ("ops", "collection"):
+            self._db.execute(f"DELETE FROM {table} WHERE stream_id = ?", (state.stream_id,))
+        self.clear_head(state.stream)
+        return {name: CollectionChanges(is_reset=True) for name in state.collections}
+
+    def delete_deltas(self, state: StreamState) -> None:
+        """Delete a stream's retained deltas. A partial replica cannot serve delta sync."""
+        self._db.execute("DELETE FROM ops WHERE stream_id = ?", (state.stream_id,))
+
+    def discard_staged(self, state: StreamState) -> None:
+        """Discard all staged subtrees."""
+        for collection in state.collections.values():
+            self._tries.discard_staged(collection.collection_id)
+
+    def set_head(self, state: StreamState, head: bytes) -> int:
+        """Record that the stored state belongs to *head*, and return the sequence number of the change."""
+        seq = self.get_last_change_seq() + 1
+        self._db.execute(
+            "UPDATE stream SET head = ?, changed_seq = ?, desync = NULL WHERE id = ?", (head, seq, state.stream_id)
+        )
+        return seq
+
+    def clear_head(self, stream: StreamId) -> None:
+        """Invalidate a stream's head. Its records are not served until a new head arrives."""
+        self._db.execute(
+            "UPDATE stream SET head = NULL, changed_seq = ? WHERE member_id = ? AND number = ?",
+            (self.get_last_change_seq() + 1, stream.member_id, stream.number),
+        )
+
+    def set_desync(self, state: StreamState, reason: str | None) -> None:
+        """Record that the author's deltas do not produce the root it signed, or clear this with None."""
+        self._db.execute("UPDATE stream SET desync = ? WHERE id = ?", (reason, state.stream_id))
+
+    # Deltas
+
+    def save_deltas(self, state: StreamState, epoch: int, since_rev: int, rev: int, bodies: bytes) -> None:
+        """Store the deltas from *since_rev* to *rev*, pruning the oldest ones beyond the limits."""
+        self._db.execute(
+            "INSERT OR REPLACE INTO ops VALUES (?, ?, ?, ?, ?)", (state.stream_id, epoch, since_rev, rev, bodies)
+        )
+        total = 0
+        rows = self._db.execute(
+            "SELECT epoch, rev, length(bodies) FROM ops WHERE stream_id = ? ORDER BY epoch DESC, rev DESC",
+            (state.stream_id,),
+        ).fetchall()
+        for number, (old_epoch, old_rev, size) in enumerate(rows, 1):
+            total += size + 64
+            if total > MAX_DELTA_BYTES or number > MAX_DELTA_COUNT:
+                self._db.execute(
+                    "DELETE FROM ops WHERE stream_id = ? AND (epoch, rev) <= (?, ?)",
+                    (state.stream_id, old_epoch, old_rev),
+                )
+                return
+
+    def get_delta_chain(self, state: StreamState, epoch: int, from_rev: int) -> list[tuple[int, bytes]]:
+        """Return the contiguous chain of (rev, encoded deltas) that starts at *from_rev*, or an empty list."""
+        chain: list[tuple[int, bytes]] = []
+        for since_rev, rev, bodies in self._db.execute(
+            "SELECT since_rev, rev, bodies FROM ops WHERE stream_id = ? AND epoch = ? AND rev > ? ORDER BY rev",
+            (state.stream_id, epoch, from_rev),
+        ):
+            if since_rev != from_rev:
+                return []
+            chain.append((rev, bytes(bodies)))
+            from_rev = rev
+        return chain
+
+    def _get_or_create_collection(self, state: StreamState, name: str) -> CollectionRow:
+        stored = state.collections.get(name)
+        if stored is not None:
+            return stored
+        self._db.execute(
+            "INSERT OR IGNORE INTO collection (stream_id, name, root) VALUES (?, ?, ?)",
+            (state.stream_id, name, EMPTY_HASH),
+        )
+        row = self._db.execute(
+            "SELECT id, count, size, root, here FROM collection WHERE stream_id = ? AND name = ?",
+            (state.stream_id, name),
+        ).fetchone()
+        return CollectionRow(row[0], SubtreeSummary(*row[1:4]), bool(row[4]))
+
+    def _set_summary(self, collection_id: int, summary: SubtreeSummary, *, is_local: bool = True) -> None:
+        self._db.execute(
+            "UPDATE collection SET count = ?, size = ?, root = ?, here = ? WHERE id = ?",
+            (summary.count, summary.size, summary.hash, is_local, collection_id),
+        )
+
+    def _delete_records(self, collection_id: int) -> None:
+        for table in ("chunk_entries", "chunk_body"):
+            self._db.execute(
+                f"DELETE FROM {table} WHERE chunk_id IN (SELECT id FROM chunk WHERE collection_id = ?)",
+                (collection_id,),
+            )
+        for table in ("chunk", "recent"):
+            self._db.execute(f"DELETE FROM {table} WHERE collection_id = ?", (collection_id,))
+
+    def _reload(self, state: StreamState) -> StreamState:
+        reloaded = self.get_stream(state.stream)
+        assert reloaded is not None
+        return reloaded

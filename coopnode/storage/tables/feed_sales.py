@@ -1,0 +1,168 @@
+"""Outbox of sales to report to the external systems that listings were imported from.
+
+Each sale has a stable name that serves as an idempotency key, and is recorded in the transaction that makes the sale.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import dataclass
+from enum import StrEnum
+
+RETENTION_MS = 400 * 24 * 60 * 60 * 1_000
+"""How long a settled sale is retained for deduplication."""
+
+
+class FeedSaleStatus(StrEnum):
+    """The reporting status of a sale."""
+
+    PENDING = "waits"
+    REPORTED = "told"
+    ABANDONED = "given-up"
+    """The sale cannot be reported; `last_error` gives the reason."""
+
+
+@dataclass(frozen=True, slots=True)
+class FeedSaleRow:
+    """A stock change of one listing. `quantity_change` is -2 for two units sold and 2 for two returned."""
+
+    name: str
+    feed: str
+    remote_id: str
+    """The listing's ID in the external system."""
+    sku: str
+    location: str
+    quantity_change: int
+    sold_at_ms: int
+    next_attempt_ms: int = 0
+    """When the next attempt to report the sale is due."""
+    attempts: int = 0
+    status: FeedSaleStatus = FeedSaleStatus.PENDING
+    settled_ms: int = 0
+    remaining_stock: str = ""
+    """Stock in the external system afterwards; empty if it is not tracked."""
+    last_error: str = ""
+    """The last error, or a note for the operator."""
+
+
+class FeedSaleTable:
+    """Access to the `feed_sale` table."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    def add(self, name: str, sku: str, location: str, quantity_change: int, now_ms: int) -> bool:
+        """Record a sale idempotently. Return False if the listing has no feed, so that there is nothing to report."""
+        if self.get(name) is not None:
+            return True
+        self._db.execute("DELETE FROM feed_sale WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
+        return (
+            self._db.execute(
+                "INSERT INTO feed_sale"
+                " SELECT ?, feed, remote, ?, ?, ?, ?, 0, 0, 'waits', 0, '', '' FROM feed_record"
+                " WHERE collection = 'listing' AND key = ?",
+                (name, sku, location, quantity_change, now_ms, sku.encode()),
+            ).rowcount
+            > 0
+        )
+
+    def get(self, name: str) -> FeedSaleRow | None:
+        """Return a sale by name, or None."""
+        row = self._db.execute("SELECT * FROM feed_sale WHERE name = ?", (name,)).fetchone()
+        return None if row is None else _parse_row(row)
+
+    def update(self, sale: FeedSaleRow) -> None:
+        """Update the reporting status of a sale."""
+        self._db.execute(
+            "UPDATE feed_sale SET next_ms = ?, tries = ?, stands = ?, settled_ms = ?, rest = ?, trouble = ?"
+            " WHERE name = ?",
+            (
+                sale.next_attempt_ms,
+                sale.attempts,
+                sale.status,
+                sale.settled_ms,
+                sale.remaining_stock,
+                sale.last_error,
+                sale.name,
+            ),
+        )
+
+    def get_next_attempts(self) -> dict[str, int]:
+        """Return the time of the earliest next attempt for each feed with pending sales."""
+        return dict(self._db.execute("SELECT feed, min(next_ms) FROM feed_sale WHERE stands = 'waits' GROUP BY feed"))
+
+    def list_failing_feeds(self, min_attempts: int) -> list[tuple[str, int, str]]:
+        """Return (feed, pending sales, error) for the feeds on which a sale has failed at least
+        *min_attempts* times.
+        """
+        return self._db.execute(
+            "SELECT feed, count(*), max(trouble) FROM feed_sale WHERE stands = 'waits'"
+            " GROUP BY feed HAVING max(tries) >= ? ORDER BY feed",
+            (min_attempts,),
+        ).fetchall()
+
+    def get_next_due(self, feed_name: str, now_ms: int) -> FeedSaleRow | None:
+        """Return a feed's oldest sale that is due to be reported, or None."""
+        row = self._db.execute(
+            "SELECT * FROM feed_sale WHERE stands = 'waits' AND feed = ? AND next_ms <= ?"
+            " ORDER BY said_ms, rowid LIMIT 1",
+            (feed_name, now_ms),
+        ).fetchone()
+        return None if row is None else _parse_row(row)
+
+    def postpone(self, feed_name: str, until_ms: int) -> None:
+        """Postpone all pending sales of a feed whose system is unreachable."""
+        self._db.execute(
+            "UPDATE feed_sale SET next_ms = ? WHERE stands = 'waits' AND feed = ? AND next_ms < ?",
+            (until_ms, feed_name, until_ms),
+        )
+
+    def list_unreported(self, feed_name: str, since_ms: int) -> list[FeedSaleRow]:
+        """Return the sales that the external system may not have known about when its stock was read at *since_ms*."""
+        rows = self._db.execute(
+            "SELECT * FROM feed_sale WHERE feed = ? AND (stands = 'waits' OR (stands = 'told' AND settled_ms > ?))",
+            (feed_name, since_ms),
+        )
+        return [_parse_row(row) for row in rows]
+
+    def list_recent(self, feed_name: str, limit: int) -> list[FeedSaleRow]:
+        """Return a feed's latest sales, newest first."""
+        rows = self._db.execute(
+            "SELECT * FROM feed_sale WHERE feed = ? ORDER BY said_ms DESC, rowid DESC LIMIT ?", (feed_name, limit)
+        )
+        return [_parse_row(row) for row in rows]
+
+
+def _parse_row(row: tuple[str, str, str, str, str, int, int, int, int, str, int, str, str]) -> FeedSaleRow:
+    (
+        name,
+        feed_name,
+        remote_id,
+        sku,
+        location,
+        quantity_change,
+        sold_at_ms,
+        next_attempt_ms,
+        attempts,
+        status,
+        settled_ms,
+        remaining_stock,
+        last_error,
+    ) = row
+    return FeedSaleRow(
+        *(
+            name,
+            feed_name,
+            remote_id,
+            sku,
+            location,
+            quantity_change,
+            sold_at_ms,
+            next_attempt_ms,
+            attempts,
+            FeedSaleStatus(status),
+            settled_ms,
+            remaining_stock,
+            last_error,
+        )
+    )

@@ -1,0 +1,181 @@
+"""Import feeds, the records that each feed owns, and the run log.
+
+Settings are opaque JSON and credentials arrive encrypted. A record belongs to the first feed that imported it, so feeds
+never overwrite each other and deletions at the source can be detected.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Container, Iterable, Mapping
+from dataclasses import dataclass
+
+MAX_RUNS_PER_FEED = 200
+"""Number of run reports retained per feed."""
+
+
+@dataclass(frozen=True, slots=True)
+class FeedRow:
+    """The configuration and status of a feed."""
+
+    name: str
+    settings: str
+    secret: bytes | None
+    paused: bool = False
+    next_run_ms: int = 0
+    """When the next run is due."""
+    failures: int = 0
+    """Consecutive failed runs."""
+    source_version: str = ""
+    """Identifies the source's contents, so that an unchanged source can be skipped."""
+    last_error: str = ""
+    """A one-sentence problem description for the operator."""
+    pending_confirmation: str | None = None
+    """Changes from the last run that need the operator's confirmation, as JSON."""
+
+
+class FeedTable:
+    """Access to the `feed`, `feed_record` and `feed_run` tables."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    # Feeds
+
+    def save(self, row: FeedRow) -> None:
+        """Insert or replace a feed."""
+        values = (
+            *(
+                row.name,
+                row.settings,
+                row.secret,
+                row.paused,
+                row.next_run_ms,
+                row.failures,
+                row.source_version,
+                row.last_error,
+            ),
+            row.pending_confirmation,
+        )
+        self._db.execute("INSERT OR REPLACE INTO feed VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
+
+    def get(self, name: str) -> FeedRow | None:
+        """Return a feed by name, or None."""
+        row = self._db.execute("SELECT * FROM feed WHERE name = ?", (name,)).fetchone()
+        return None if row is None else _parse_row(row)
+
+    def list_all(self) -> list[FeedRow]:
+        """Return all feeds, sorted by name."""
+        return [_parse_row(row) for row in self._db.execute("SELECT * FROM feed ORDER BY name")]
+
+    def delete(self, name: str) -> None:
+        """Delete a feed with its run log, record ownership and sale notifications."""
+        for table, column in (("feed", "name"), ("feed_record", "feed"), ("feed_run", "feed"), ("feed_sale", "feed")):
+            self._db.execute(f"DELETE FROM {table} WHERE {column} = ?", (name,))
+
+    # Record ownership
+
+    def count_owned_records(self, name: str, collection: str) -> int:
+        """Return the number of records of *collection* that a feed owns."""
+        row = self._db.execute(
+            "SELECT count(*) FROM feed_record WHERE feed = ? AND collection = ?", (name, collection)
+        ).fetchone()
+        return int(row[0])
+
+    def list_owned_keys(self, name: str, collection: str) -> list[bytes]:
+        """Return the keys of the records of *collection* that a feed owns."""
+        rows = self._db.execute("SELECT key FROM feed_record WHERE feed = ? AND collection = ?", (name, collection))
+        return [row[0] for row in rows]
+
+    def remove_foreign_from_draft(self, name: str) -> int:
+        """Remove records owned by other feeds from the draft, and return how many were removed."""
+        if self._db.execute("SELECT 1 FROM feed_record WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:
+            return 0  # Fast path for a single feed.
+        return self._db.execute(
+            "DELETE FROM draft WHERE rowid IN (SELECT d.rowid FROM draft d JOIN feed_record r"
+            " ON r.collection = d.collection AND r.key = d.key WHERE r.feed <> ?)",
+            (name,),
+        ).rowcount
+
+    def list_missing_from_draft(self, name: str) -> list[tuple[str, bytes]]:
+        """Return (collection, key) for the records that a feed owns but the draft lacks."""
+        missing: list[tuple[str, bytes]] = []
+        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_record").fetchall():
+            rows = self._db.execute(
+                "SELECT key FROM feed_record WHERE feed = ? AND collection = ?"
+                " AND key NOT IN (SELECT key FROM draft WHERE collection = ?) ORDER BY key",
+                (name, collection, collection),
+            )
+            missing.extend((collection, row[0]) for row in rows)
+        return missing
+
+    def claim_draft(self, name: str, *, is_incremental: bool = False) -> None:
+        """Assign the draft's unowned records to this feed. Call `release_records` for missing ones first.
+
+        *is_incremental* means that the draft contains only changed records.
+        """
+        sql = "SELECT (SELECT count(*) FROM draft), (SELECT count(*) FROM feed_record WHERE feed = ?)"
+        drafted, owned = self._db.execute(sql, (name,)).fetchone()
+        if drafted == owned and not is_incremental:
+            return  # Nothing is new, so skip the scan.
+        self._db.execute(
+            "INSERT OR IGNORE INTO feed_record (collection, key, feed)"
+            " SELECT DISTINCT collection, key, ? FROM draft WHERE value IS NOT NULL ORDER BY collection, key",
+            (name,),
+        )
+
+    def set_remote_ids(self, name: str, remote_ids: Mapping[str, str]) -> None:
+        """Store the source system's IDs of listings, given as {SKU: remote ID}."""
+        rows = ((remote_id, sku.encode(), name) for sku, remote_id in remote_ids.items())
+        self._db.executemany(
+            "UPDATE feed_record SET remote = ? WHERE collection = 'listing' AND key = ? AND feed = ?", rows
+        )
+
+    def get_keys_for_products(self, name: str, product_ids: Container[str]) -> set[bytes]:
+        """Return the keys of the listings imported from the given remote products.
+
+        A variant's remote ID starts with its product's ID, as in "12/34".
+        """
+        rows = self._db.execute(
+            "SELECT key, remote FROM feed_record WHERE feed = ? AND collection = 'listing'", (name,)
+        )
+        return {key for key, remote_id in rows if remote_id.partition("/")[0] in product_ids}
+
+    def get_origin(self, sku: str) -> tuple[str, str] | None:
+        """Return (feed name, remote ID) for a listing, or None if it was added manually."""
+        row = self._db.execute(
+            "SELECT feed, remote FROM feed_record WHERE collection = 'listing' AND key = ?", (sku.encode(),)
+        ).fetchone()
+        return None if row is None else (row[0], row[1])
+
+    def release_records(self, name: str, records: Iterable[tuple[str, bytes]]) -> None:
+        """Remove this feed's ownership of the given (collection, key) pairs."""
+        rows = ((collection, key, name) for collection, key in records)
+        self._db.executemany("DELETE FROM feed_record WHERE collection = ? AND key = ? AND feed = ?", rows)
+
+    # Run log
+
+    def add_run(self, name: str, started_at_ms: int, report: str, *, replaces_last: bool = False) -> None:
+        """Append a JSON run report, pruning the oldest ones beyond the limit."""
+        if replaces_last:
+            self._db.execute("DELETE FROM feed_run WHERE id = (SELECT max(id) FROM feed_run WHERE feed = ?)", (name,))
+        self._db.execute(
+            "INSERT INTO feed_run (feed, began_ms, report) VALUES (?, ?, ?)", (name, started_at_ms, report)
+        )
+        self._db.execute(
+            "DELETE FROM feed_run WHERE feed = ? AND id <="
+            " (SELECT id FROM feed_run WHERE feed = ? ORDER BY id DESC LIMIT 1 OFFSET ?)",
+            (name, name, MAX_RUNS_PER_FEED),
+        )
+
+    def list_runs(self, name: str, limit: int) -> list[str]:
+        """Return a feed's latest run reports as JSON, newest first."""
+        rows = self._db.execute("SELECT report FROM feed_run WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
+        return [row[0] for row in rows]
+
+
+def _parse_row(row: tuple[str, str, bytes | None, int, int, int, str, str, str | None]) -> FeedRow:
+    name, settings, secret, paused, next_run_ms, failures, source_version, last_error, pending_confirmation = row
+    return FeedRow(
+        name, settings, secret, bool(paused), next_run_ms, failures, source_version, last_error, pending_confirmation
+    )

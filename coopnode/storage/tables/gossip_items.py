@@ -1,0 +1,161 @@
+"""Gossip items (heads, statements and identity statements), with only the latest item per slot.
+
+Items are validated by ingest before they are stored. The arrival order (`seq`) is local to this database; peers keep a
+cursor into it together with the database nonce.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import sqlite3
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+
+from coopnode.protocol.p2p.items import ItemKind
+
+MAX_SEQ = 2**63 - 1
+"""The largest integer that the database can store. Peers may claim larger values."""
+
+
+@dataclass(frozen=True, slots=True)
+class StoredItem:
+    """A stored gossip item."""
+
+    seq: int
+    kind: ItemKind
+    item_id: bytes
+    data: bytes
+    received_ms: int
+
+
+class GossipItemTable:
+    """Access to the `item` and `evidence` tables, and to the frontier hash that nodes compare."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+        self._frontier: tuple[tuple[int, int], bytes] | None = None
+
+    def clear_cache(self) -> None:
+        """Discard cached data after a rollback."""
+        self._frontier = None
+
+    def save(
+        self,
+        kind: ItemKind,
+        slot: bytes,
+        item_id: bytes,
+        member_id: bytes,
+        data: bytes,
+        received_ms: int,
+        topic: bytes | None = None,
+    ) -> int:
+        """Store an item, replacing the one in its slot, and return its seq. *topic* groups ballots by proposal."""
+        self._connection.execute("DELETE FROM item WHERE kind = ? AND slot = ?", (kind.value, slot))
+        cursor = self._connection.execute(
+            "INSERT INTO item (kind, slot, item_id, member_id, topic, data, received_ms) VALUES (?,?,?,?,?,?,?)",
+            (kind.value, slot, item_id, member_id, topic, data, received_ms),
+        )
+        return cursor.lastrowid or 0
+
+    def delete(self, item_id: bytes) -> None:
+        """Delete an item that is no longer valid."""
+        self._connection.execute("DELETE FROM item WHERE item_id = ?", (item_id,))
+        self._frontier = None
+
+    def get_by_slot(self, kind: ItemKind, slot: bytes) -> bytes | None:
+        """Return the encoded item in a slot, or None."""
+        row = self._connection.execute(
+            "SELECT data FROM item WHERE kind = ? AND slot = ?", (kind.value, slot)
+        ).fetchone()
+        return None if row is None else bytes(row[0])
+
+    def get_by_id(self, item_id: bytes) -> StoredItem | None:
+        """Return the item with this ID, or None."""
+        return next(self._select("WHERE item_id = ?", (item_id,)), None)
+
+    def get_member_id(self, item_id: bytes) -> bytes | None:
+        """Return the member that an item belongs to, or None if the item is unknown."""
+        row = self._connection.execute("SELECT member_id FROM item WHERE item_id = ?", (item_id,)).fetchone()
+        return None if row is None else bytes(row[0])
+
+    def contains(self, item_id: bytes) -> bool:
+        """Return whether the item with this ID is stored."""
+        return self._connection.execute("SELECT 1 FROM item WHERE item_id = ?", (item_id,)).fetchone() is not None
+
+    def list_after(self, seq: int, limit: int) -> list[StoredItem]:
+        """Return up to *limit* items that arrived after *seq*, in order."""
+        return list(self._select("WHERE seq > ? ORDER BY seq LIMIT ?", (seq, limit)))
+
+    def list_by_kind(self, kind: ItemKind, member_id: bytes | None = None) -> list[StoredItem]:
+        """Return all items of a kind, optionally only those of one member."""
+        if member_id is None:
+            return list(self._select("WHERE kind = ? ORDER BY seq", (kind.value,)))
+        return list(self._select("WHERE kind = ? AND member_id = ? ORDER BY seq", (kind.value, member_id)))
+
+    def list_by_topic(self, topic: bytes, after: int = 0) -> list[StoredItem]:
+        """Return the statements under *topic* (a poll ID or a keyword) with a seq greater than *after*, in order."""
+        where = "WHERE kind = ? AND topic = ? AND seq > ? ORDER BY seq"
+        return list(self._select(where, (ItemKind.STATEMENT.value, topic, after)))
+
+    def get_last_topic_seq(self, topic: bytes) -> int:
+        """Return the seq of the latest statement under *topic*, or 0."""
+        row = self._connection.execute(
+            "SELECT coalesce(max(seq), 0) FROM item WHERE kind = ? AND topic = ?", (ItemKind.STATEMENT.value, topic)
+        ).fetchone()
+        return int(row[0])
+
+    def get_last_seq(self) -> int:
+        """Return the highest seq ever assigned, or 0."""
+        row = self._connection.execute("SELECT seq FROM sqlite_sequence WHERE name = 'item'").fetchone()
+        return 0 if row is None else int(row[0])
+
+    def advance_seq(self) -> None:
+        """Consume a seq for a change that is not an item, so that peers' cursors advance with all stored data."""
+        self._connection.execute("UPDATE sqlite_sequence SET seq = seq + 1 WHERE name = 'item'")
+
+    def skip_seqs(self, count: int) -> None:
+        """Skip *count* sequence numbers without changing the age of our cursors into other nodes."""
+        self._connection.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'item'", (count,))
+        self._connection.execute("UPDATE cursor SET own_seq = own_seq + ?", (count,))
+
+    def get_last_received_ms(self) -> int:
+        """Return the arrival time of the newest stored item, or 0."""
+        row = self._connection.execute("SELECT received_ms FROM item ORDER BY seq DESC LIMIT 1").fetchone()
+        return 0 if row is None else int(row[0])
+
+    def count(self) -> int:
+        """Return the number of stored items."""
+        return int(self._connection.execute("SELECT count(*) FROM item").fetchone()[0])
+
+    def get_frontier(self) -> bytes:
+        """Return the hash of all sorted item IDs.
+
+        Two nodes have equal frontiers exactly if they hold the same items.
+        """
+        # Every insert raises the seq and every delete lowers the count, even when made by another connection.
+        state = (self.get_last_seq(), self.count())
+        if self._frontier is None or self._frontier[0] != state:
+            rows = self._connection.execute("SELECT item_id FROM item ORDER BY item_id")
+            self._frontier = (state, hashlib.sha256(b"".join(row[0] for row in rows)).digest())
+        return self._frontier[1]
+
+    def list_ids(self) -> list[bytes]:
+        """Return the sorted IDs of all items, from which the frontier is computed."""
+        return [row[0] for row in self._connection.execute("SELECT item_id FROM item ORDER BY item_id")]
+
+    def add_evidence(self, slot: bytes, pair: Iterable[bytes], received_ms: int) -> None:
+        """Store two conflicting signed objects as evidence of equivocation."""
+        first, second = sorted(pair)
+        self._connection.execute(
+            "INSERT OR IGNORE INTO evidence VALUES (?, ?, ?, ?)", (slot, first, second, received_ms)
+        )
+
+    def list_evidence(self) -> list[tuple[bytes, bytes]]:
+        """Return all pairs of conflicting objects."""
+        return [(bytes(a), bytes(b)) for a, b in self._connection.execute("SELECT first, second FROM evidence")]
+
+    def _select(self, where: str, values: tuple[object, ...]) -> Iterator[StoredItem]:
+        for seq, kind, item_id, data, received_ms in self._connection.execute(
+            f"SELECT seq, kind, item_id, data, received_ms FROM item {where}", values
+        ).fetchall():
+            yield StoredItem(seq, ItemKind(kind), item_id, data, received_ms)

@@ -1,0 +1,349 @@
+"""Order summaries, stock reservations and buyers' price limits.
+
+Everything except cart IDs and price limits can be rebuilt from the direct messages.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+_THREAD_HEX_LENGTH = 32
+_FAR_FUTURE_MS = 2**60
+"""Later than any reservation expiry."""
+GUEST_SIDE = "guest"
+"""The side of an order that this node placed on behalf of a guest."""
+_UPDATABLE_COLUMNS = (
+    *("member_id", "status", "number", "title", "total_minor", "currency", "waits_for", "began_ms", "changed_ms"),
+    *("basket_id", "person", "for_guest", "heard"),
+)
+
+
+@dataclass(frozen=True, slots=True)
+class OrderRow:
+    """An order as seen from one side on this node."""
+
+    thread_id: bytes
+    side: str
+    """`buyer`, `seller` or GUEST_SIDE. A guest's order from this node's own member has a guest row and a seller row."""
+    member_id: bytes
+    """The other party."""
+    status: str
+    number: str
+    title: str
+    total_minor: int
+    currency: str
+    pending_action: str
+    """What this side has to do next; empty if nothing."""
+    created_at_ms: int
+    updated_at_ms: int
+    """When the latest message was sent or received."""
+    cart_id: bytes | None = None
+    """Shared by the orders of one checkout or one group buy; otherwise None."""
+    customer: str = ""
+    """The customer's name, if the order has one. Erased together with the private parts of the messages."""
+    for_guest: bool = False
+    """Whether the buyer's node ordered on behalf of a non-member."""
+    notified_count: int = 0
+    """Number of the other party's messages that have been checked for notifications."""
+
+
+@dataclass(frozen=True, slots=True)
+class OrderFilter:
+    """Criteria for listing orders."""
+
+    side: str
+    needs_action: bool = False
+    """Only orders in which this side has to act."""
+    statuses: tuple[str, ...] = ()
+    """Only orders with one of these statuses; empty means any."""
+    text: str = ""
+    """Matches the order number, customer name or title. Orders with one of `members` match as well."""
+    members: tuple[bytes, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class ReservationRow:
+    """Stock reserved for an order."""
+
+    sku: str
+    location: str
+    quantity_milli: int
+    expires_at_ms: int
+    """0 means that the stock was sold and has been deducted from the published quantity."""
+
+
+@dataclass(frozen=True, slots=True)
+class PriceLimitRow:
+    """Terms that a buyer accepts before the quote arrives, so that the node can place the order automatically."""
+
+    thread_id: bytes
+    cart_id: bytes
+    max_total_minor: int
+    """Maximum total, including shipping."""
+    currency: str
+    shipping_method: str
+    """Name of the shipping method; empty for the cheapest."""
+    private: str
+    """Name and address as JSON. Deleted once they have been sent with the order."""
+    pickup_member_id: bytes | None = None
+    """The member that picks up the goods, if not the buyer."""
+
+
+@dataclass(frozen=True, slots=True)
+class DeferredOrder:
+    """An order whose messages could not be processed when they arrived."""
+
+    thread_id: bytes
+    since_ms: int
+    recovered_seq: int | None
+    """If lost messages were delivered again, the sequence number of the first one (see `MessageTable.add`)."""
+
+
+class OrderTable:
+    """Access to the `trade`, `undone`, `held`, `kept_for` and `mandate` tables."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    # Orders
+
+    def save(self, order: OrderRow) -> None:
+        """Insert or update an order."""
+        values = (
+            *(
+                order.thread_id,
+                order.side,
+                order.member_id,
+                order.status,
+                order.number,
+                order.title,
+                order.total_minor,
+                order.currency,
+            ),
+            *(
+                order.pending_action,
+                order.created_at_ms,
+                order.updated_at_ms,
+                order.cart_id,
+                order.customer,
+                order.for_guest,
+                order.notified_count,
+            ),
+        )
+        # Update in place, so that a cart's orders keep their rowid order.
+        assignments = ", ".join(f"{column} = excluded.{column}" for column in _UPDATABLE_COLUMNS)
+        self._db.execute(
+            f"INSERT INTO trade VALUES ({', '.join('?' * len(values))})"
+            f" ON CONFLICT (thread, side) DO UPDATE SET {assignments}",
+            values,
+        )
+
+    def get(self, thread_id: bytes, side: str) -> OrderRow | None:
+        """Return an order as seen from one side, or None."""
+        row = self._db.execute("SELECT * FROM trade WHERE thread = ? AND side = ?", (thread_id, side)).fetchone()
+        return None if row is None else _parse_row(row)
+
+    def search(
+        self, order_filter: OrderFilter, limit: int = 100, offset: int = 0, *, oldest_first: bool = False
+    ) -> list[OrderRow]:
+        """Return matching orders: those that need action first, then the most recently updated.
+
+        With *oldest_first*, sort by creation time, which is stable for pagination.
+        """
+        order_by = "began_ms, thread" if oldest_first else "waits_for = '', changed_ms DESC, thread"
+        condition, values = _build_where(order_filter)
+        rows = self._db.execute(
+            f"SELECT * FROM trade WHERE {condition} ORDER BY {order_by} LIMIT ? OFFSET ?",
+            (*values, limit, offset),
+        )
+        return [_parse_row(row) for row in rows]
+
+    def count(self, order_filter: OrderFilter) -> int:
+        """Return the number of matching orders."""
+        condition, values = _build_where(order_filter)
+        return int(self._db.execute(f"SELECT count(*) FROM trade WHERE {condition}", values).fetchone()[0])
+
+    def list_counterparties(self, side: str) -> list[bytes]:
+        """Return the members with which one side has orders."""
+        return [row[0] for row in self._db.execute("SELECT DISTINCT member_id FROM trade WHERE side = ?", (side,))]
+
+    def erase_customer(self, thread_id: bytes) -> None:
+        """Erase the customer's name from an order."""
+        self._db.execute("UPDATE trade SET person = '' WHERE thread = ?", (thread_id,))
+
+    def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
+        """Return the orders created from a cart, in the order they were placed."""
+        rows = self._db.execute(
+            "SELECT * FROM trade WHERE basket_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,)
+        )
+        return [_parse_row(row) for row in rows]
+
+    def list_group_buy_shares(self, cart_id: bytes) -> list[OrderRow]:
+        """Return the share orders of a group buy that this member organizes, in arrival order."""
+        rows = self._db.execute(
+            "SELECT * FROM trade WHERE basket_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,)
+        )
+        return [_parse_row(row) for row in rows]
+
+    def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
+        """Mark an order for later processing."""
+        self._db.execute(
+            "INSERT INTO undone VALUES (?, ?, ?) ON CONFLICT (thread) DO UPDATE SET"
+            " regained = coalesce(undone.regained, excluded.regained)",
+            (thread_id, now_ms, recovered_seq),
+        )
+
+    def list_deferred(self) -> list[DeferredOrder]:
+        """Return the deferred orders, oldest first."""
+        rows = self._db.execute("SELECT * FROM undone ORDER BY since_ms, thread")
+        return [DeferredOrder(*row) for row in rows]
+
+    def pop_deferred(self, thread_id: bytes) -> int | None:
+        """Remove an order from the deferred list and return its `recovered_seq`, if any."""
+        row = self._db.execute("SELECT regained FROM undone WHERE thread = ?", (thread_id,)).fetchone()
+        if row is not None:
+            self._db.execute("DELETE FROM undone WHERE thread = ?", (thread_id,))
+        return None if row is None else row[0]
+
+    def find_by_reference(self, text: str) -> list[OrderRow]:
+        """Return this member's orders that match an order number or a hex thread ID prefix."""
+        rows = self._db.execute(
+            "SELECT * FROM trade WHERE side <> 'guest' AND (number = ? OR lower(hex(thread)) LIKE ? || '%')"
+            " ORDER BY changed_ms DESC LIMIT 10",
+            (text, text.lower() if text.isalnum() and len(text) <= _THREAD_HEX_LENGTH else "-"),
+        )
+        return [_parse_row(row) for row in rows]
+
+    # Stock reservations
+
+    def set_reservations(self, thread_id: bytes, reservations: Iterable[ReservationRow]) -> None:
+        """Replace an order's stock reservations."""
+        self._db.execute("DELETE FROM held WHERE thread = ?", (thread_id,))
+        rows = (
+            (thread_id, reservation.sku, reservation.location, reservation.quantity_milli, reservation.expires_at_ms)
+            for reservation in reservations
+        )
+        self._db.executemany("INSERT INTO held VALUES (?, ?, ?, ?, ?)", rows)
+
+    def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
+        """Return the stock reserved for or sold with an order."""
+        rows = self._db.execute(
+            "SELECT sku, location, quantity_milli, until_ms FROM held WHERE thread = ? ORDER BY sku, location",
+            (thread_id,),
+        )
+        return [ReservationRow(*row) for row in rows]
+
+    def get_reserved_milli(
+        self, sku: str, location: str, now_ms: int, *, exclude_thread_id: bytes, before_ms: int = _FAR_FUTURE_MS
+    ) -> int:
+        """Return the quantity currently reserved at a location for orders other than *exclude_thread_id*.
+
+        Counts only reservations that expire before *before_ms*.
+        """
+        row = self._db.execute(
+            "SELECT coalesce(sum(quantity_milli), 0) FROM held"
+            " WHERE sku = ? AND location = ? AND until_ms > ? AND until_ms < ? AND thread <> ?",
+            (sku, location, now_ms, before_ms, exclude_thread_id),
+        ).fetchone()
+        return int(row[0])
+
+    def get_quote_reservation_expiry_ms(self, requester: bytes, sku: str) -> int | None:
+        """Return when a requester's last quote reservation of a SKU expires or expired, or None if there is no recent
+        one.
+        """
+        row = self._db.execute("SELECT until_ms FROM kept_for WHERE asker = ? AND sku = ?", (requester, sku)).fetchone()
+        return None if row is None else int(row[0])
+
+    def set_quote_reservation_expiry(self, requester: bytes, sku: str, expires_at_ms: int | None) -> None:
+        """Record when a requester's quote reservation expires. None clears it once the requester has ordered."""
+        if expires_at_ms is None:
+            self._db.execute("DELETE FROM kept_for WHERE asker = ? AND sku = ?", (requester, sku))
+        else:
+            self._db.execute("INSERT OR REPLACE INTO kept_for VALUES (?, ?, ?)", (requester, sku, expires_at_ms))
+
+    def prune_quote_reservations(self, before_ms: int) -> None:
+        """Delete the records of quote reservations that expired before *before_ms*."""
+        self._db.execute("DELETE FROM kept_for WHERE until_ms < ?", (before_ms,))
+
+    # Price limits
+
+    def save_price_limit(self, price_limit: PriceLimitRow) -> None:
+        """Insert or replace a buyer's price limit."""
+        values = (
+            price_limit.thread_id,
+            price_limit.cart_id,
+            price_limit.max_total_minor,
+            price_limit.currency,
+            price_limit.shipping_method,
+            price_limit.private,
+            price_limit.pickup_member_id,
+        )
+        self._db.execute("INSERT OR REPLACE INTO mandate VALUES (?, ?, ?, ?, ?, ?, ?)", values)
+
+    def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
+        """Return the price limit of an order, or None."""
+        row = self._db.execute("SELECT * FROM mandate WHERE thread = ?", (thread_id,)).fetchone()
+        return None if row is None else PriceLimitRow(*row)
+
+    def delete_price_limit(self, thread_id: bytes) -> None:
+        """Delete a price limit, including its name and address."""
+        self._db.execute("DELETE FROM mandate WHERE thread = ?", (thread_id,))
+
+    # Guests
+
+    def count_guest_checkouts(self, since_ms: int) -> int:
+        """Return the number of guest checkouts since *since_ms*."""
+        row = self._db.execute(
+            "SELECT count(DISTINCT basket_id) FROM trade WHERE side = 'guest' AND began_ms >= ?", (since_ms,)
+        ).fetchone()
+        return int(row[0])
+
+    def revoke_guest_access(self, thread_id: bytes) -> None:
+        """Detach a guest's order from its cart, so that no link leads to it."""
+        self._db.execute("UPDATE trade SET basket_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
+
+    def list_expired_guest_orders(self, ended_before_ms: int, inactive_before_ms: int) -> list[bytes]:
+        """Return the thread IDs of guest orders that can be deleted.
+
+        An order qualifies if it has been inactive since *inactive_before_ms*. A closed order also qualifies if it is
+        unchanged since *ended_before_ms*, or if access was revoked and all its messages were delivered.
+        """
+        rows = self._db.execute(
+            "SELECT thread FROM trade WHERE side = 'guest' AND (changed_ms < ?"
+            " OR status NOT IN ('ordered', 'accepted', 'sent') AND (changed_ms < ?"
+            "  OR basket_id IS NULL AND NOT EXISTS ("
+            "   SELECT 1 FROM letter JOIN outgoing USING (letter_id) WHERE letter.thread = trade.thread)))",
+            (inactive_before_ms, ended_before_ms),
+        )
+        return [row[0] for row in rows]
+
+    def delete_guest_order(self, thread_id: bytes) -> None:
+        """Delete the guest side of an order."""
+        self._db.execute("DELETE FROM trade WHERE thread = ? AND side = 'guest'", (thread_id,))
+
+
+def _parse_row(row: Sequence[Any]) -> OrderRow:
+    order = OrderRow(*row)
+    return replace(order, for_guest=bool(order.for_guest))  # SQLite stores booleans as integers.
+
+
+def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
+    """Return the WHERE condition for a filter, and its parameters."""
+    conditions = ["side = ?"]
+    values: list[Any] = [order_filter.side]
+    if order_filter.needs_action:
+        conditions.append("waits_for <> ''")
+    if order_filter.statuses:
+        conditions.append(f"status IN ({', '.join('?' * len(order_filter.statuses))})")
+        values += order_filter.statuses
+    if order_filter.text:
+        text_conditions = [f"instr(lower({name}), lower(?)) > 0" for name in ("number", "person", "title")]
+        member_condition = (
+            f" OR member_id IN ({', '.join('?' * len(order_filter.members))})" if order_filter.members else ""
+        )
+        conditions.append(f"({' OR '.join(text_conditions)}{member_condition})")
+        values += [order_filter.text] * len(text_conditions) + list(order_filter.members)
+    return " AND ".join(conditions), values

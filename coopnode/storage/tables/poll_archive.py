@@ -1,0 +1,35 @@
+"""Permanent archive of each poll's proposal, counted ballots and comments.
+
+The archive is not gossiped. Members that join later can request it.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from coopnode.protocol.governance.statements import SignedStatement
+
+
+class PollArchiveTable:
+    """Access to the `archive` table."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+
+    def add_statements(self, poll_id: bytes, statements: Iterable[SignedStatement]) -> None:
+        """Archive statements about a poll, ignoring duplicates."""
+        self._connection.executemany(
+            "INSERT OR IGNORE INTO archive (poll, kind, member_id, item_id, data) VALUES (?, ?, ?, ?, ?)",
+            [
+                (poll_id, statement.kind, statement.member_id, statement.statement_id, statement.signed.to_bytes())
+                for statement in statements
+            ],
+        )
+
+    def list_statements(self, poll_id: bytes, kind: str) -> list[bytes]:
+        """Return a poll's encoded statements of one kind, ordered by author."""
+        rows = self._connection.execute(
+            "SELECT data FROM archive WHERE poll = ? AND kind = ? ORDER BY member_id, item_id", (poll_id, kind)
+        )
+        return [bytes(row[0]) for row in rows]

@@ -1,0 +1,42 @@
+"""Reorder rules for this member's listings. They are never shared with other nodes."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class ReorderRuleRow:
+    """The reorder rule for one listing."""
+
+    sku: str
+    reorder_point_milli: int
+    """Reorder when stock falls to this quantity or below, in thousandths."""
+    line: str
+    """What to buy, as a shopping list line."""
+
+
+class ReorderRuleTable:
+    """Access to the `reorder` table, which has one rule per SKU."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+
+    def save(self, rule: ReorderRuleRow) -> None:
+        """Insert or replace the rule for a SKU."""
+        row = (rule.sku, rule.reorder_point_milli, rule.line)
+        self._connection.execute("INSERT OR REPLACE INTO reorder VALUES (?, ?, ?)", row)
+
+    def get(self, sku: str) -> ReorderRuleRow | None:
+        """Return the rule for a SKU, or None."""
+        row = self._connection.execute("SELECT * FROM reorder WHERE sku = ?", (sku,)).fetchone()
+        return None if row is None else ReorderRuleRow(*row)
+
+    def list_all(self) -> list[ReorderRuleRow]:
+        """Return all rules, sorted by SKU."""
+        return [ReorderRuleRow(*row) for row in self._connection.execute("SELECT * FROM reorder ORDER BY sku")]
+
+    def delete(self, sku: str) -> bool:
+        """Delete a rule and return whether it existed."""
+        return self._connection.execute("DELETE FROM reorder WHERE sku = ?", (sku,)).rowcount > 0

@@ -1,0 +1,146 @@
+"""Storefront commissions and license requests, for both the seller and the storefront side.
+
+Commission amounts can be rebuilt from direct messages. Payments and license requests are stored only here.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+_COMMISSION_COLUMNS = (
+    "owner, thread, keeper, storefront, number, currency, amount_minor, is_due, at_ms, paid_minor, on_bill"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class CommissionRow:
+    """A storefront's commission on one order."""
+
+    seller: bytes
+    """The member that sold the goods and owes the commission."""
+    thread_id: bytes
+    """The order's thread."""
+    curator: bytes
+    """The member that runs the storefront."""
+    storefront: str
+    order_number: str
+    """The seller's order number."""
+    currency: str
+    amount_minor: int
+    is_due: bool
+    """Whether the goods have been delivered."""
+    at_ms: int
+    """When the commission became due or, until then, when the order was accepted."""
+    paid_minor: int = 0
+    on_statement: bool = False
+    """Whether it is settled through the co-op's monthly statement rather than directly."""
+
+
+class LicenseRequestStatus(StrEnum):
+    """The status of a license request."""
+
+    OPEN = "open"
+    GRANTED = "granted"
+    REJECTED = "refused"
+
+
+@dataclass(frozen=True, slots=True)
+class LicenseRequestRow:
+    """A request to show a seller's products in a storefront."""
+
+    seller: bytes
+    curator: bytes
+    thread_id: bytes
+    storefront: str
+    text: str
+    at_ms: int
+    status: LicenseRequestStatus = LicenseRequestStatus.OPEN
+    rejection_text: str = ""
+    """The seller's explanation for a rejection."""
+
+
+class StorefrontTable:
+    """Access to the `commission` and `licence_wish` tables."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    # Commissions
+
+    def save_commission(self, commission: CommissionRow) -> None:
+        """Insert or update a commission. The paid amount is preserved, as is the timestamp unless `is_due` changes."""
+        values = (
+            *(
+                commission.seller,
+                commission.thread_id,
+                commission.curator,
+                commission.storefront,
+                commission.order_number,
+                commission.currency,
+            ),
+            *(commission.amount_minor, commission.is_due, commission.at_ms, commission.on_statement),
+        )
+        self._db.execute(
+            "INSERT INTO commission VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?) ON CONFLICT (owner, thread) DO UPDATE SET"
+            " number = excluded.number, amount_minor = excluded.amount_minor,"
+            " at_ms = CASE WHEN commission.is_due = excluded.is_due THEN commission.at_ms ELSE excluded.at_ms END,"
+            " is_due = excluded.is_due, on_bill = excluded.on_bill",
+            values,
+        )
+
+    def list_commissions(self) -> list[CommissionRow]:
+        """Return all commissions that this member earns or owes, newest first."""
+        rows = self._db.execute(f"SELECT {_COMMISSION_COLUMNS} FROM commission ORDER BY at_ms DESC, owner, thread")
+        return [
+            replace(CommissionRow(*row), is_due=bool(row[7]), on_statement=bool(row[10])) for row in rows
+        ]  # SQLite stores booleans as integers.
+
+    def mark_commissions_paid(self, seller: bytes, curator: bytes, until_ms: int) -> int:
+        """Mark the directly settled commissions due before *until_ms* as paid, and return the number of orders."""
+        cursor = self._db.execute(
+            "UPDATE commission SET paid_minor = amount_minor"
+            " WHERE owner = ? AND keeper = ? AND is_due = 1 AND on_bill = 0 AND at_ms < ?"
+            " AND paid_minor <> amount_minor",
+            (seller, curator, until_ms),
+        )
+        return cursor.rowcount
+
+    # License requests
+
+    def save_license_request(self, request: LicenseRequestRow) -> bool:
+        """Store a license request or its rejection, and return whether anything changed.
+
+        A granted request is replaced only by a newer one.
+        """
+        values = (
+            request.seller,
+            request.curator,
+            request.thread_id,
+            request.storefront,
+            request.text,
+            request.at_ms,
+            request.status.value,
+            request.rejection_text,
+        )
+        cursor = self._db.execute(
+            "INSERT INTO licence_wish VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (owner, keeper) DO UPDATE SET"
+            " thread = excluded.thread, storefront = excluded.storefront, text = excluded.text,"
+            " at_ms = excluded.at_ms, state = excluded.state, answer = excluded.answer"
+            " WHERE excluded.at_ms > licence_wish.at_ms"
+            " OR (excluded.state = 'refused' AND licence_wish.state = 'open')",
+            values,
+        )
+        return cursor.rowcount > 0
+
+    def list_license_requests(self) -> list[LicenseRequestRow]:
+        """Return all license requests, oldest first."""
+        rows = self._db.execute("SELECT * FROM licence_wish ORDER BY at_ms, owner, keeper")
+        return [replace(LicenseRequestRow(*row), status=LicenseRequestStatus(row[6])) for row in rows]
+
+    def set_license_request_status(self, seller: bytes, curator: bytes, status: LicenseRequestStatus) -> None:
+        """Update the status of a license request."""
+        self._db.execute(
+            "UPDATE licence_wish SET state = ? WHERE owner = ? AND keeper = ?", (status.value, seller, curator)
+        )

@@ -1,0 +1,98 @@
+"""This member's sales and purchases, and whether they are included in its published accounts.
+
+The table can be rebuilt from the direct messages.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class TreasurySaleRow:
+    """One sale or purchase."""
+
+    sale_id: bytes
+    thread_id: bytes
+    month: int
+    """Year and month, such as 202612."""
+    currency: str
+    counterparty: bytes
+    """The other member, or this member for guests who bought on this node."""
+    is_sold: bool
+    net_minor: int
+    fee_minor: int
+    at_ms: int
+    statement_minor: int = 0
+    """Amount added to the monthly statement. Negative for a credit."""
+    share_fee_minor: int = 0
+    group_buy_fee_minor: int = 0
+    """Group buy fees, as defined in protocol/spec/treasury.md."""
+
+
+class TreasurySaleTable:
+    """Access to the `turnover` table."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._db = connection
+
+    def set_order_sales(self, thread_id: bytes, sales: Iterable[TreasurySaleRow]) -> None:
+        """Replace the sales of one order, keeping the existing rows of unchanged sale IDs.
+
+        Group buy fees are not part of the sale ID and are updated in place.
+        """
+        rows = {sale.sale_id: sale for sale in sales}
+        stored_ids = {row[0] for row in self._db.execute("SELECT sale_id FROM turnover WHERE thread = ?", (thread_id,))}
+        for removed_id in stored_ids - rows.keys():
+            self._db.execute(
+                "UPDATE turnover SET told = 0 WHERE (month, currency, other) ="
+                " (SELECT month, currency, other FROM turnover WHERE sale_id = ?)",
+                (removed_id,),
+            )
+            self._db.execute("DELETE FROM turnover WHERE sale_id = ?", (removed_id,))
+        fees_by_id = {
+            sale_id: (rows[sale_id].share_fee_minor, rows[sale_id].group_buy_fee_minor)
+            for sale_id in sorted(stored_ids & rows.keys())
+        }
+        self._db.executemany(
+            "UPDATE turnover SET share_fee_minor = ?, group_buy_fee_minor = ?, told = 0"
+            " WHERE sale_id = ? AND (share_fee_minor <> ? OR group_buy_fee_minor <> ?)",
+            [(*fees, sale_id, *fees) for sale_id, fees in fees_by_id.items()],
+        )
+        self._db.executemany(
+            "INSERT INTO turnover VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?)",
+            (
+                (
+                    *(sale.sale_id, sale.thread_id, sale.month, sale.currency, sale.counterparty, sale.is_sold),
+                    *(sale.net_minor, sale.fee_minor, sale.at_ms, sale.statement_minor),
+                    *(sale.share_fee_minor, sale.group_buy_fee_minor),
+                )
+                for sale in rows.values()
+                if sale.sale_id not in stored_ids
+            ),
+        )
+
+    def list_unpublished_accounts(self) -> list[tuple[int, str, bytes]]:
+        """Return (month, currency, counterparty) for the accounts with unpublished changes."""
+        return self._db.execute(
+            "SELECT DISTINCT month, currency, other FROM turnover WHERE told = 0 ORDER BY month, currency, other"
+        ).fetchall()
+
+    def list_by_account(self, month: int, currency: str, counterparty: bytes) -> list[TreasurySaleRow]:
+        """Return the sales of one account."""
+        rows = self._db.execute(
+            "SELECT sale_id, thread, month, currency, other, is_sold, net_minor, fee_minor, at_ms, billed_minor,"
+            " share_fee_minor, group_buy_fee_minor FROM turnover"
+            " WHERE month = ? AND currency = ? AND other = ? ORDER BY at_ms, sale_id",
+            (month, currency, counterparty),
+        )
+        return [TreasurySaleRow(*row) for row in rows]
+
+    def mark_published(self, month: int, currency: str, counterparty: bytes) -> None:
+        """Record that an account's published record is up to date."""
+        self._db.execute(
+            "UPDATE turnover SET told = 1 WHERE month = ? AND currency = ? AND other = ?",
+            (month, currency, counterparty),
+        )

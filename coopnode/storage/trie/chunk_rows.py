@@ -1,0 +1,64 @@
+"""Pure helpers for the records of one chunk, in trie order.
+
+Each row carries the SHA-256 of its key, which determines the order. Values are hashed only here, to build trie entries.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable
+
+from coopnode.protocol.catalog import trie
+
+_sha256 = hashlib.sha256
+
+HashedRow = tuple[bytes, bytes, bytes]
+"""(key hash, key, value)."""
+HashedEdit = tuple[bytes, bytes, bytes | None]
+"""(key hash, key, new value); a value of None deletes the record."""
+
+
+def build_entries(rows: Iterable[HashedRow]) -> bytes:
+    """Return the trie entries of sorted rows."""
+    return b"".join(
+        [
+            key_hash + _sha256(value).digest() + (len(key) + len(value)).to_bytes(4, "big")
+            for key_hash, key, value in rows
+        ]
+    )
+
+
+def apply_edits(rows: Iterable[HashedRow], edits: Iterable[HashedEdit]) -> list[HashedRow]:
+    """Return the sorted rows after applying *edits*."""
+    rows_by_hash = {row[0]: row for row in rows}
+    for key_hash, key, value in edits:
+        if value is None:
+            rows_by_hash.pop(key_hash, None)
+        else:
+            rows_by_hash[key_hash] = (key_hash, key, value)
+    return [rows_by_hash[key_hash] for key_hash in sorted(rows_by_hash)]
+
+
+def filter_effective_edits(
+    entries: bytes, edits: list[HashedEdit]
+) -> tuple[list[HashedEdit], dict[bytes, bytes | None]]:
+    """Drop the edits that would not change *entries*. Return the others and their entry changes.
+
+    If *entries* is empty, all insertions are effective and no entry changes are computed.
+    """
+    if not entries:
+        return [edit for edit in edits if edit[2] is not None], {}
+    effective: list[HashedEdit] = []
+    changes: dict[bytes, bytes | None] = {}
+    for edit in edits:
+        key_hash, key, value = edit
+        entry = None if value is None else build_entries([(key_hash, key, value)])
+        if trie.find_entry(entries, key_hash) != entry:
+            effective.append(edit)
+            changes[key_hash] = entry
+    return effective, changes
+
+
+def get_hash_range(prefix: str) -> tuple[bytes, bytes]:
+    """Return the lowest and highest key hash under *prefix*."""
+    return bytes.fromhex(prefix.ljust(64, "0")), bytes.fromhex(prefix.ljust(64, "f"))

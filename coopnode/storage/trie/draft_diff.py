@@ -1,0 +1,69 @@
+"""Diff of an import draft against the published records.
+
+Both sides are read in key hash order, chunk by chunk, so a million records are compared in one pass with constant
+memory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, NamedTuple
+
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.storage.trie.chunk_rows import get_hash_range
+
+if TYPE_CHECKING:
+    from coopnode.storage.database import Transaction
+
+DraftRow = tuple[bytes, bytes, bytes | None]
+"""(key hash, key, value); a value of None deletes the record."""
+
+
+class RecordDiff(NamedTuple):
+    """A record's published and drafted values. None means absent or deleted."""
+
+    key_hash: bytes
+    key: bytes
+    published: bytes | None
+    drafted: bytes | None
+    is_in_draft: bool
+
+
+def diff_draft(
+    tx: Transaction, stream: StreamId, collection: str, *, include_untouched: bool = False
+) -> Iterator[RecordDiff]:
+    """Yield a diff for each drafted record of *collection* and, with *include_untouched*, each other published one."""
+    draft_rows = _deduplicate(tx.pending_edits.iter_draft(collection))
+    draft_row = next(draft_rows, None)
+    for prefix in tx.catalogs.list_chunk_prefixes(stream, collection):
+        low, high = get_hash_range(prefix)
+        while draft_row is not None and draft_row[0] < low:
+            yield RecordDiff(draft_row[0], draft_row[1], None, draft_row[2], is_in_draft=True)
+            draft_row = next(draft_rows, None)
+        chunk_drafts: dict[bytes, DraftRow] = {}
+        while draft_row is not None and draft_row[0] <= high:
+            chunk_drafts[draft_row[1]] = draft_row
+            draft_row = next(draft_rows, None)
+        if chunk_drafts or include_untouched:
+            for key, value in tx.catalogs.get_records_by_prefix(stream, collection, prefix):
+                match = chunk_drafts.pop(key, None)
+                if match is not None:
+                    yield RecordDiff(match[0], key, value, match[2], is_in_draft=True)
+                elif include_untouched:
+                    yield RecordDiff(b"", key, value, None, is_in_draft=False)
+        for key_hash, key, drafted in chunk_drafts.values():
+            yield RecordDiff(key_hash, key, None, drafted, is_in_draft=True)
+    while draft_row is not None:
+        yield RecordDiff(draft_row[0], draft_row[1], None, draft_row[2], is_in_draft=True)
+        draft_row = next(draft_rows, None)
+
+
+def _deduplicate(rows: Iterator[DraftRow]) -> Iterator[DraftRow]:
+    """Keep only the last of consecutive rows with the same key."""
+    previous: DraftRow | None = None
+    for row in rows:
+        if previous is not None and previous[0] != row[0]:
+            yield previous
+        previous = row
+    if previous is not None:
+        yield previous

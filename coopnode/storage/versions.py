@@ -1,0 +1,67 @@
+"""Schema version checks and upgrades.
+
+All pending migrations run in one transaction, so an interrupted upgrade leaves the database usable by the old version.
+A database from a newer version is never modified.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from typing import Any
+
+from coopnode import __version__
+from coopnode.storage._sqlite_utils import Database
+from coopnode.storage.migrations import migrations
+
+REQUIRED_VERSION_KEY = "needs_version"
+"""Key in `meta` for the oldest coopnode version that can read this schema."""
+
+
+def describe_newer_schema(connection: sqlite3.Connection) -> str:
+    """Return an error message if a newer version wrote the database, otherwise an empty string."""
+    if not _get_applied_migrations(connection) - _get_known_migrations():
+        return ""
+    row = connection.execute("SELECT value FROM meta WHERE name = ?", (REQUIRED_VERSION_KEY,)).fetchone()
+    required_version = "" if row is None else bytes(row[0]).decode("utf-8", "replace")
+    if required_version == __version__:  # A development build between two releases.
+        required_version = ""
+    detail = f" (it needs {required_version}, this is {__version__})" if required_version else ""
+    return (
+        f"This data folder was written by a newer version of coopnode{detail}. "
+        "Install that version, as docs/upgrading.md says; nothing was changed."
+    )
+
+
+def needs_upgrade(connection: sqlite3.Connection) -> bool:
+    """Return whether an older version wrote the database, so that `upgrade_schema` would change it."""
+    applied = _get_applied_migrations(connection)
+    return bool(applied) and bool(_get_known_migrations() - applied)
+
+
+def upgrade_schema(connection: sqlite3.Connection) -> None:
+    """Apply all pending migrations atomically."""
+    database: Any = Database(connection)
+    if not migrations.pending(database):
+        return
+    connection.execute("BEGIN IMMEDIATE")
+    try:
+        migrations.apply(database)
+        connection.execute(
+            "INSERT OR REPLACE INTO meta (name, value) VALUES (?, ?)", (REQUIRED_VERSION_KEY, __version__.encode())
+        )
+        connection.execute("COMMIT")
+    except BaseException:
+        if connection.in_transaction:  # A full disk may already have aborted the transaction.
+            connection.execute("ROLLBACK")
+        raise
+
+
+def _get_known_migrations() -> set[str]:
+    return {migration.name for migration in migrations.pending(Database(memory=True))}
+
+
+def _get_applied_migrations(connection: sqlite3.Connection) -> set[str]:
+    try:
+        return {row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")}
+    except sqlite3.OperationalError:
+        return set()  # A new, empty database.

@@ -1,0 +1,96 @@
+"""Export the treasury journal for hledger or Beancount (double entry), or as CSV."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections.abc import Callable, Iterable
+from datetime import UTC, datetime
+from enum import StrEnum
+
+from coopnode.common.money import format_minor
+from coopnode.common.text import escape_csv_formula
+from coopnode.protocol.treasury.journal import INCOME_KINDS, JournalEntry, JournalEntryKind
+
+
+class JournalFormat(StrEnum):
+    """Supported export formats."""
+
+    HLEDGER = "hledger"
+    BEANCOUNT = "beancount"
+    CSV = "csv"
+
+
+TREASURY_ACCOUNT = "Assets:Purse"
+CONTRA_ACCOUNTS = {
+    JournalEntryKind.FEE: "Income:Fees",
+    JournalEntryKind.CONTRIBUTION: "Income:Contributions",
+    JournalEntryKind.REBATE: "Income:Rebates",
+    JournalEntryKind.SPENDING: "Expenses:Decided",
+    JournalEntryKind.PATRONAGE_REFUND: "Expenses:Refunds",
+    JournalEntryKind.PAYMENT: "Liabilities:Members",
+    JournalEntryKind.PAYOUT: "Liabilities:Members",
+}
+
+
+def export_journal(
+    entries: Iterable[JournalEntry], export_format: JournalFormat, get_payee: Callable[[JournalEntry], str]
+) -> str:
+    """Format journal entries. *get_payee* returns the name of an entry's payer or payee."""
+    ordered = sorted(entries, key=lambda entry: entry.at_ms)
+    if export_format is JournalFormat.CSV:
+        return _format_csv(ordered, get_payee)
+    lines = []
+    if export_format is JournalFormat.BEANCOUNT and ordered:
+        lines = [
+            f"{_format_date(ordered[0])} open {account}"
+            for account in dict.fromkeys((TREASURY_ACCOUNT, *CONTRA_ACCOUNTS.values()))
+        ] + [""]
+    for entry in ordered:
+        payee, text = _sanitize(get_payee(entry)) or "somebody", _sanitize(_get_description(entry))
+        header = f'"{payee}" "{text}"' if export_format is JournalFormat.BEANCOUNT else f"{payee} | {text}"
+        lines += [
+            f"{_format_date(entry)} * {header}",
+            f"    {TREASURY_ACCOUNT}  {_format_amount(entry)}",
+            f"    {CONTRA_ACCOUNTS[entry.kind]}",
+            "",
+        ]
+    return "\n".join(lines)
+
+
+def _format_csv(ordered: Iterable[JournalEntry], get_payee: Callable[[JournalEntry], str]) -> str:
+    output = io.StringIO()
+    writer = csv.writer(output, lineterminator="\r\n")
+    writer.writerow(("date", "what", "who", "amount", "currency", "text"))
+    for entry in ordered:
+        amount, _, currency = _format_amount(entry).partition(" ")
+        writer.writerow(
+            (
+                _format_date(entry),
+                entry.kind.value,
+                escape_csv_formula(get_payee(entry)),
+                amount,
+                currency,
+                escape_csv_formula(_get_description(entry)),
+            )
+        )
+    return output.getvalue()
+
+
+def _format_amount(entry: JournalEntry) -> str:
+    """Format the signed change to the treasury balance: "-12.50 EUR"."""
+    return ("" if entry.kind in INCOME_KINDS else "-") + format_minor(entry.amount_minor, entry.currency)
+
+
+def _format_date(entry: JournalEntry) -> str:
+    return datetime.fromtimestamp(entry.at_ms / 1_000, UTC).strftime("%Y-%m-%d")
+
+
+def _get_description(entry: JournalEntry) -> str:
+    record = entry.record or {}
+    return str(record.get("text", "") or (entry.month and f"{entry.month // 100}-{entry.month % 100:02}") or "")
+
+
+def _sanitize(text: str) -> str:
+    """Collapse user text to one line and replace journal delimiters."""
+    return " ".join(text.split()).translate({ord('"'): "'", ord("|"): "/", ord(";"): ",", ord("\\"): "/"})

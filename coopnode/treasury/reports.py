@@ -1,0 +1,178 @@
+"""Treasury reports: fees due and paid, income, expenses, discrepancies and projected refunds.
+
+Read-only, and computed from replicated records, so every node gets the same result. See protocol/spec/treasury.md.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from coopnode.core.context import NodeContext
+from coopnode.core.membership import CoopMembership
+from coopnode.governance import countersignatures, offices
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.office_records import OfficeTerm
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_MEMBERS
+from coopnode.protocol.treasury import journal as treasury_journal
+from coopnode.protocol.treasury import refunds
+from coopnode.protocol.treasury.accounts import AccountReconciliation, MemberTotals
+from coopnode.protocol.treasury.journal import (
+    COST_COLLECTION,
+    COST_KEY,
+    JOURNAL_COLLECTION,
+    TREASURER_OFFICE,
+    JournalEntry,
+    JournalSummary,
+)
+from coopnode.protocol.treasury.refunds import PatronageRefund
+from coopnode.protocol.treasury.sales import to_month
+from coopnode.storage import Transaction
+from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+
+
+@dataclass(frozen=True, slots=True)
+class PostedEntry:
+    """A journal entry with its author and record key."""
+
+    entry: JournalEntry
+    treasurer_id: bytes
+    key: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class ApprovedSpending:
+    """Spending approved by a vote."""
+
+    poll_id: bytes
+    title: str
+    amount_minor: int
+    currency: str
+
+
+@dataclass(frozen=True, slots=True)
+class TreasuryReport:
+    """The treasury report for a period."""
+
+    reconciliation: AccountReconciliation
+    summaries: Mapping[str, JournalSummary]
+    """By currency."""
+    entries: tuple[PostedEntry, ...]
+    """The period's journal entries, oldest first."""
+    refunds: Mapping[str, PatronageRefund]
+    """Projected patronage refunds if the year ended now, by currency."""
+    approvals: tuple[ApprovedSpending, ...]
+    node_costs: Mapping[bytes, tuple[int, str]]
+    """Self-reported monthly node costs as (amount, currency), by member."""
+
+    @property
+    def currencies(self) -> list[str]:
+        """All currencies with sales, journal entries or node costs."""
+        cost_currencies = {currency for _, currency in self.node_costs.values()}
+        return sorted(
+            {currency for _, currency in self.reconciliation.totals} | self.summaries.keys() | cost_currencies
+        )
+
+
+def build_treasury_report(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> TreasuryReport:
+    """Build the report for a period from all members' records."""
+    membership = context.require_membership()
+    reconciliation = LedgerSnapshot(tx, membership).reconcile(period)
+    posted_entries, approvals = list_journal_entries(tx, context), list_approved_spending(tx, membership)
+    approved = {approval.poll_id: (approval.amount_minor, approval.currency) for approval in approvals}
+    entries = [posted.entry for posted in posted_entries]
+    currencies = {entry.currency for entry in entries} | {currency for _, currency in reconciliation.totals}
+    summaries = {
+        code: treasury_journal.summarize_journal(entries, code, approved, period.first, period.last)
+        for code in currencies
+    }
+    projected_refunds = {
+        currency: refunds.allocate_surplus(
+            summary.surplus_minor,
+            _filter_totals(reconciliation, currency),
+            membership.roster.current,
+            membership.roster.policy,
+        )
+        for currency, summary in summaries.items()
+    }
+    period_entries = tuple(posted for posted in posted_entries if period.contains(to_month(posted.entry.at_ms)))
+    return TreasuryReport(
+        reconciliation, summaries, period_entries, projected_refunds, approvals, dict(_iter_node_costs(tx, membership))
+    )
+
+
+def get_fee_balances(report: TreasuryReport, currency: str) -> dict[bytes, tuple[int, int]]:
+    """Return (fee due, fee paid) by member for one currency."""
+    balances: defaultdict[bytes, list[int]] = defaultdict(lambda: [0, 0])
+    for (member_id, row_currency), totals in report.reconciliation.totals.items():
+        if row_currency == currency:
+            balances[member_id][0] += totals.fee_minor
+    if currency in report.summaries:
+        for member_id, paid in report.summaries[currency].fees_paid.items():
+            balances[member_id][1] += paid
+    return {member_id: (due, paid) for member_id, (due, paid) in sorted(balances.items())}
+
+
+# Members' records
+
+
+def list_journal_entries(tx: Transaction, context: NodeContext) -> tuple[PostedEntry, ...]:
+    """Return all journal entries dated within their author's term as treasurer, oldest first."""
+    entries, terms = [], get_treasurer_terms(tx, context.require_membership())
+    journal = countersignatures.OfficeRecords(tx, context, TREASURER_OFFICE, terms)
+    for member_id, member_terms in terms.items():
+        for _, key, value in journal.get_valid_records(member_id).values():
+            try:
+                entry = treasury_journal.parse_journal_entry(records.decode_record(JOURNAL_COLLECTION, key, value))
+            except ProtocolError:
+                continue  # invalid records are ignored
+            if any(first_ms <= entry.at_ms <= last_ms for first_ms, last_ms in member_terms):
+                entries.append(PostedEntry(entry, member_id, key))
+    return tuple(sorted(entries, key=lambda posted: (posted.entry.at_ms, posted.treasurer_id, posted.key)))
+
+
+def get_treasurer_terms(tx: Transaction, membership: CoopMembership) -> dict[bytes, list[OfficeTerm]]:
+    """Return the terms of all current and former treasurers.
+
+    A former treasurer's entries remain valid, but only for dates within their terms.
+    """
+    return offices.get_terms(tx, membership, TREASURER_OFFICE)
+
+
+def _filter_totals(reconciliation: AccountReconciliation, currency: str) -> dict[bytes, MemberTotals]:
+    return {
+        member_id: totals
+        for (member_id, row_currency), totals in reconciliation.totals.items()
+        if row_currency == currency
+    }
+
+
+def _iter_node_costs(tx: Transaction, membership: CoopMembership) -> Iterator[tuple[bytes, tuple[int, str]]]:
+    for member_id in membership.roster.current:
+        value = tx.catalogs.get(StreamId(member_id, STREAM_MEMBERS), COST_COLLECTION, COST_KEY)
+        try:
+            if value is not None:
+                record = records.decode_record(COST_COLLECTION, COST_KEY, value)
+                yield member_id, (record["month_minor"], record["currency"])
+        except ProtocolError:
+            continue
+
+
+# Approved spending
+
+
+def list_approved_spending(tx: Transaction, membership: CoopMembership) -> tuple[ApprovedSpending, ...]:
+    """Return all passed spending proposals."""
+    proposals = [
+        proposal
+        for proposal, _ in offices.list_passed_proposals(tx, membership)
+        if proposal.fields["effect"]["what"] == "spend"
+    ]
+    return tuple(
+        ApprovedSpending(proposal.statement_id, proposal.fields["title"], effect["amount_minor"], effect["currency"])
+        for proposal in proposals
+        for effect in (proposal.fields["effect"],)
+    )

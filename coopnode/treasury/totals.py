@@ -1,0 +1,234 @@
+"""Incrementally maintained totals of all members' accounts.
+
+A trade's totals depend only on its two records, so an update from one member recomputes only that member's trades.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from dataclasses import astuple, dataclass
+
+from coopnode.core.context import NodeContext
+from coopnode.core.membership import CoopMembership
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.limits import STREAM_MEMBERS
+from coopnode.protocol.treasury import accounts
+from coopnode.protocol.treasury.accounts import (
+    ACCOUNT_COLLECTION,
+    AccountDiscrepancy,
+    AccountEntry,
+    AccountKey,
+    AccountReconciliation,
+    GroupBuyTotalsRow,
+    MemberTotals,
+    TradeKey,
+)
+from coopnode.storage import Transaction
+
+MemberAccount = dict[AccountKey, AccountEntry]
+MAX_ACCOUNT_MINOR = 2**60
+"""Limit on the sum of an account's amounts, so that database sums cannot overflow."""
+
+
+@dataclass(frozen=True, slots=True)
+class AccountingPeriod:
+    """An inclusive range of months, such as 202601 to 202612."""
+
+    first: int
+    last: int
+
+    def contains(self, month: int) -> bool:
+        return self.first <= month <= self.last
+
+
+class LedgerSnapshot:
+    """The stored totals plus the members' changes since they were stored."""
+
+    def __init__(self, tx: Transaction, membership: CoopMembership, max_members: int | None = None) -> None:
+        """Apply the changes of up to *max_members* members, or of all if None."""
+        self._tx = tx
+        self._current: dict[bytes, MemberAccount] = {}
+        self._deltas: defaultdict[int, defaultdict[tuple[bytes, str], MemberTotals]] = defaultdict(
+            lambda: defaultdict(MemberTotals)
+        )
+        self._discrepancies: dict[TradeKey, bool] = {}
+        published_roots, stored_roots = (
+            tx.catalogs.get_collection_roots(ACCOUNT_COLLECTION),
+            tx.treasury_totals.get_roots(),
+        )
+        # Exclude former members, because a node that joins later never receives their accounts.
+        published_roots = {
+            member_id: root for member_id, root in published_roots.items() if membership.roster.is_member(member_id)
+        }
+        stale = sorted(
+            member_id
+            for member_id in published_roots.keys() | stored_roots.keys()
+            if published_roots.get(member_id) != stored_roots.get(member_id)
+        )
+        self._roots = {member_id: published_roots.get(member_id) for member_id in stale[:max_members]}
+        self.pending_count = len(stale) - len(self._roots)
+        """Number of members whose changes are not included."""
+        self._previous = {member_id: tx.treasury_totals.get_member_entries(member_id) for member_id in self._roots}
+        for member_id, root in self._roots.items():
+            self._replace_account(member_id, {} if root is None else _load_account(tx, member_id))
+
+    def reconcile(self, period: AccountingPeriod) -> AccountReconciliation:
+        """Return the same result as `reconcile_accounts` for a period."""
+        totals: defaultdict[tuple[bytes, str], MemberTotals] = defaultdict(MemberTotals)
+        fees: defaultdict[tuple[int, str], int] = defaultdict(int)
+        for month, member_id, currency, member_totals in self._iter_totals(period):
+            totals[member_id, currency].add(member_totals)
+            fees[month, currency] += member_totals.fee_minor
+        discrepancies = {*self._tx.treasury_totals.list_discrepancies(period.first, period.last)}
+        for trade, is_mismatch in self._discrepancies.items():
+            if period.contains(trade[0]):
+                (discrepancies.add if is_mismatch else discrepancies.discard)(trade)
+        reconciliation = AccountReconciliation(
+            {key: member_totals for key, member_totals in totals.items() if member_totals != MemberTotals()},
+            tuple(
+                reconciliation
+                for trade in sorted(discrepancies)
+                if (reconciliation := self._get_discrepancy(*trade)) is not None
+            ),
+            dict(fees),
+        )
+        return accounts.charge_uncovered_shares(
+            reconciliation, self._iter_group_buy_totals(period.last), period.first, period.last
+        )
+
+    def get_accounts(self, period: AccountingPeriod) -> dict[bytes, MemberAccount]:
+        """Return all members' account records for a period."""
+        result: defaultdict[bytes, MemberAccount] = defaultdict(dict)
+        for member_id, account_key, entry in self._tx.treasury_totals.list_entries(period.first, period.last):
+            if member_id not in self._current:
+                result[member_id][account_key] = entry
+        for member_id, entries in self._current.items():
+            result[member_id] = {
+                account_key: entry for account_key, entry in entries.items() if period.contains(account_key.month)
+            }
+        return dict(result)
+
+    def save(self) -> None:
+        """Persist the changes."""
+        stored = self._tx.treasury_totals
+        for member_id, root in self._roots.items():
+            previous, current = self._previous[member_id], self._current[member_id]
+            stored.apply_changes(
+                member_id,
+                root,
+                {account_key: current.get(account_key) for account_key in _diff_keys(previous, current)},
+            )
+        for month, deltas in self._deltas.items():
+            stored.add_totals(month, deltas)
+        for is_mismatch in (False, True):
+            stored.set_discrepancies(
+                [trade for trade, flag in self._discrepancies.items() if flag is is_mismatch], is_discrepant=is_mismatch
+            )
+
+    def _replace_account(self, member_id: bytes, current: MemberAccount) -> None:
+        """Replace a member's account and record the resulting deltas."""
+        previous = self._previous[member_id]
+        changed: defaultdict[int, list[AccountKey]] = defaultdict(list)
+        for account_key in _diff_keys(previous, current):
+            changed[account_key.month].append(account_key)
+        for month, account_keys in changed.items():
+            counterparty_entries = {
+                own_key: self._get_entry(own_key.counterparty, AccountKey(month, own_key.currency, member_id))
+                for own_key in account_keys
+            }
+            for version, sign in ((previous, -1), (current, 1)):
+                pair_accounts: defaultdict[bytes, MemberAccount] = defaultdict(dict)
+                for own_key, counterparty_entry in counterparty_entries.items():
+                    if counterparty_entry is not None and own_key.counterparty != member_id:
+                        pair_accounts[own_key.counterparty][AccountKey(month, own_key.currency, member_id)] = (
+                            counterparty_entry
+                        )
+                    if own_key in version:
+                        pair_accounts[member_id][own_key] = version[own_key]
+                for key, totals in accounts.compare_accounts(pair_accounts).totals.items():
+                    self._deltas[month][key].add(totals, sign)
+            for own_key, counterparty_entry in counterparty_entries.items():
+                if own_key.counterparty != member_id:
+                    sold, bought = accounts.detect_mismatches(current.get(own_key), counterparty_entry)
+                    self._discrepancies[month, own_key.currency, member_id, own_key.counterparty] = sold
+                    self._discrepancies[month, own_key.currency, own_key.counterparty, member_id] = bought
+        self._current[member_id] = current
+
+    def _get_entry(self, member_id: bytes, account_key: AccountKey) -> AccountEntry | None:
+        if member_id in self._current:
+            return self._current[member_id].get(account_key)
+        return self._tx.treasury_totals.get_entry(member_id, account_key)
+
+    def _iter_totals(self, period: AccountingPeriod) -> Iterator[tuple[int, bytes, str, MemberTotals]]:
+        yield from self._tx.treasury_totals.list_totals(period.first, period.last)
+        for month, deltas in self._deltas.items():
+            if period.contains(month):
+                for (member_id, currency), totals in deltas.items():
+                    yield month, member_id, currency, totals
+
+    def _iter_group_buy_totals(self, last: int) -> Iterator[GroupBuyTotalsRow]:
+        """Yield group buy participants' totals for all months up to *last*; purchases can fall in any."""
+        merged: defaultdict[tuple[int, bytes, str], MemberTotals] = defaultdict(MemberTotals)
+        delta_rows = [(month, *key, totals) for month, deltas in self._deltas.items() for key, totals in deltas.items()]
+        participants = {
+            member_id for _, member_id, _, totals in delta_rows if totals.shares_fee_minor or totals.group_buy_fee_minor
+        }
+        for month, member_id, currency, totals in (
+            *self._tx.treasury_totals.list_group_buy_totals(last, sorted(participants)),
+            *delta_rows,
+        ):
+            if month <= last:
+                merged[month, member_id, currency].add(totals)
+        yield from ((*key, totals) for key, totals in merged.items())
+
+    def _get_discrepancy(self, month: int, currency: str, seller: bytes, buyer: bytes) -> AccountDiscrepancy | None:
+        """Return a trade's discrepancy, or None if either member has no records for the month."""
+        if not all(self._has_records(member_id, month) for member_id in (seller, buyer)):
+            return None
+        seller_entry, buyer_entry = (
+            self._get_entry(seller, AccountKey(month, currency, buyer)),
+            self._get_entry(buyer, AccountKey(month, currency, seller)),
+        )
+        sold = seller_entry.sold if seller_entry is not None and seller_entry.sold.count else None
+        bought = buyer_entry.bought if buyer_entry is not None and buyer_entry.bought.count else None
+        return AccountDiscrepancy(month, currency, seller, buyer, sold, bought)
+
+    def _has_records(self, member_id: bytes, month: int) -> bool:
+        if member_id in self._current:
+            return any(account_key.month == month for account_key in self._current[member_id])
+        return self._tx.treasury_totals.has_entries(member_id, month)
+
+
+def update_stored_totals(tx: Transaction, context: NodeContext, max_members: int) -> int:
+    """Update the stored totals for up to *max_members* members and return how many remain."""
+    if context.membership is None:
+        return 0
+    ledger = LedgerSnapshot(tx, context.membership, max_members)
+    ledger.save()
+    return ledger.pending_count
+
+
+def _diff_keys(
+    previous: Mapping[AccountKey, AccountEntry], current: Mapping[AccountKey, AccountEntry]
+) -> list[AccountKey]:
+    return sorted(key for key in previous.keys() | current.keys() if previous.get(key) != current.get(key))
+
+
+def _load_account(tx: Transaction, member_id: bytes) -> MemberAccount:
+    """Load a member's account, ignoring invalid records and accounts over the size limit."""
+    entries = {}
+    for key, value in tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), ACCOUNT_COLLECTION):
+        try:
+            entries[accounts.parse_account_key(key)] = accounts.parse_account_entry(
+                records.decode_record(ACCOUNT_COLLECTION, key, value)
+            )
+        except ProtocolError:
+            continue
+    amounts = [
+        *((total.net_minor, total.fee_minor) for entry in entries.values() for total in (entry.sold, entry.bought)),
+        *(astuple(entry.pool) for entry in entries.values()),
+    ]
+    return entries if sum(abs(amount_minor) for row in amounts for amount_minor in row) <= MAX_ACCOUNT_MINOR else {}

@@ -1,0 +1,181 @@
+"""Authentication and shared helpers for admin pages.
+
+Every admin route is registered through `page_route` or `form_route`, which apply the session, host and CSRF checks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common import i18n
+from coopnode.common.errors import NodeError
+from coopnode.common.schemas import Json
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import require_operation
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
+from coopnode.web.middleware import csrf, sessions
+from coopnode.web.rendering import templates
+
+Form = Mapping[str, str]
+PageHandler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+FormHandler = Callable[[web.Request, Form], Awaitable[web.StreamResponse]]
+
+
+class AdminAuth:
+    """Guards admin routes, renders their pages and runs operations for them."""
+
+    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
+        self.node = node
+        self.cache = cache
+
+    # Access control
+
+    def page_route(self, path: str, handler: PageHandler) -> web.RouteDef:
+        """Return a GET route that redirects to the login page unless the member is logged in."""
+
+        async def handle(request: web.Request) -> web.StreamResponse:
+            csrf.check_host(request, self.node.context.config.public_url)
+            if not await self.is_logged_in(request):
+                return _mark_no_store(see_other("/login", to=request.rel_url.raw_path_qs))
+            return _mark_no_store(await handler(request))
+
+        handle.__doc__ = handler.__doc__
+        return web.get(path, handle)
+
+    def form_route(self, path: str, handler: FormHandler) -> web.RouteDef:
+        """Return a POST route that requires a session and a valid CSRF token."""
+
+        async def handle(request: web.Request) -> web.StreamResponse:
+            await self.require_login(request)
+            form = await read_form(request)
+            csrf.check_csrf_token(self.get_session_token(request), form)
+            return _mark_no_store(await handler(request, form))
+
+        handle.__doc__ = handler.__doc__
+        return web.post(path, handle)
+
+    async def require_login(self, request: web.Request) -> None:
+        """Check host, origin and session. The caller must still check the form's CSRF token."""
+        csrf.check_host(request, self.node.context.config.public_url)
+        csrf.check_origin(request, self.node.context.config.public_url)
+        if not await self.is_logged_in(request):
+            raise NodeError("You are not logged in any more: log in and try again.", status=401, problem="login")
+
+    async def is_authorized_form(self, request: web.Request, csrf_token: str) -> bool:
+        """Return whether a public form was submitted by the logged-in member with a valid CSRF token."""
+        try:
+            await self.require_login(request)
+            csrf.check_csrf_token(self.get_session_token(request), {csrf.CSRF_FIELD: csrf_token})
+        except NodeError:
+            return False
+        return True
+
+    def get_session_token(self, request: web.Request) -> str:
+        """Return the session cookie's value."""
+        return templates.get_visitor(request, self.node).session_token
+
+    async def is_logged_in(self, request: web.Request) -> bool:
+        """Return whether the request has a valid session, and periodically update its last-seen time."""
+        token, now_ms = self.get_session_token(request), self.node.context.env.now_ms()
+        session = await self.node.read(sessions.find_session, token, now_ms) if token else None
+        if session is not None and now_ms - session.last_seen_ms > sessions.LAST_SEEN_INTERVAL_MS:
+            await self.node.write(lambda tx: tx.sessions.touch(session.token_hash, now_ms))
+        return session is not None
+
+    async def get_buyer_id(self, request: web.Request) -> bytes | None:
+        """Return the member's ID if logged in, so their own listings can be excluded, or None for a guest."""
+        return self.node.context.member_id if await self.is_logged_in(request) else None
+
+    # Helpers for handlers
+
+    async def render_page(
+        self,
+        request: web.Request,
+        template: str,
+        build: Callable[[Transaction, CatalogReader], Json],
+        *,
+        status: int = 200,
+    ) -> web.Response:
+        """Render an admin template, with the flash message selected by the `done` query parameter."""
+
+        def build_with_flash(tx: Transaction, catalog: CatalogReader) -> Json:
+            return {"done": get_flash_message(request.query.get("done", "")), **build(tx, catalog)}
+
+        response = await templates.render_page(
+            self.node, self.cache, request, template, build_with_flash, status=status
+        )
+        response.headers["Content-Security-Policy"] = templates.ADMIN_CSP
+        return response
+
+    async def run_operation(self, name: str, /, **arguments: Any) -> Json:
+        """Run an RPC operation, as the CLI does."""
+        operation, context = require_operation(name), self.node.context
+        if operation.is_read_only:
+            result, _unused = await self.node.read(operation.run, context, **arguments)
+            return result
+
+        def run(tx: Transaction) -> tuple[Json, PostCommit]:
+            return operation.run(tx, context, **arguments)
+
+        return await self.node.run_action(run)
+
+
+def see_other(path: str, **query: str) -> web.Response:
+    """Return a 303 redirect, so reloading the next page does not resubmit the form."""
+    return web.Response(status=303, headers={"Location": f"{path}?{urlencode(query)}" if query else path})
+
+
+def get_flash_message(key: str) -> str:
+    """Return the flash message for a key from the URL. Text from the URL itself is never shown."""
+    _ = i18n._
+    return {
+        "saved": _("Saved. Buyers see it at once."),
+        "discount": _("Saved. Members see it at once, guests never."),
+        "booked": _("Booked. All members see it."),
+        "cost": _("Members see it beside what comes in. Nobody else does."),
+        "gone": _("Removed."),
+        "kept": _("The list is kept."),
+        "told": _("All members can read it now."),
+        "removed": _("The article is no longer in your shop."),
+        "voted": _("Your ballot is on its way."),
+        "seconded": _("You have seconded it."),
+        "commented": _("All members can read it now."),
+        "proposed": _("Proposed. The other members see it now."),
+        "passphrase": _("The passphrase is set: you can log in with it from now on."),
+        "no_passphrase": _("The passphrase is gone: only links let you in."),
+        "ended": _("That browser is logged out."),
+        "reading": _("It is being read now. Reload this page to see what came of it."),
+        "watched": _("Saved. This page tells you when it runs low."),
+        "stepped": _("Done. The other side hears of it."),
+        "erased": _("Name and address are forgotten here."),
+        "text": _("The text is kept."),
+        "joined": _("You are in it. You hear as soon as it is bought."),
+        "left": _("You are no longer in it."),
+        "closed": _("The pool is closed."),
+        "licensed": _("They may show it now. All members' nodes know it at once."),
+        "asked": _("Asked. When the owner agrees, you can put its goods into your storefront."),
+        "answered": _("Your answer is on its way."),
+        "paid": _("Noted as paid."),
+        "shown": _("It stands in your storefront now."),
+        "forgotten": _("The feed is forgotten. Its articles stay."),
+    }.get(key, "")
+
+
+async def read_form(request: web.Request) -> Form:
+    """Return the form's text fields. Repeated fields are joined with newlines."""
+    form: dict[str, str] = {}
+    for name, value in (await request.post()).items():
+        if isinstance(value, str):
+            form[name] = f"{form[name]}\n{value}" if name in form else value
+    return form
+
+
+def _mark_no_store(response: web.StreamResponse) -> web.StreamResponse:
+    response.headers["Cache-Control"] = "no-store"
+    return response

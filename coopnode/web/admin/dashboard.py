@@ -1,0 +1,82 @@
+"""Admin dashboard and health page."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog import publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import require_operation
+from coopnode.governance.members import founding
+from coopnode.governance.views import GovernanceView
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.control_socket import list_connected_peers
+from coopnode.web.monitoring import peer_status as monitoring_peer_status
+from coopnode.web.monitoring.readiness import READINESS_KEY
+
+MAX_DASHBOARD_ITEMS = 5
+"""Pending items shown on the dashboard. The rest are on their own pages."""
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the dashboard routes."""
+    node = admin.node
+
+    async def show_dashboard(request: web.Request) -> web.StreamResponse:
+        """Show pending tasks and the shop's status."""
+        peer_count = len(node.gossiper.get_connections())
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            shop = catalog.get_member(node.context.member_id)
+            rooms = require_operation("room.list").run(tx, node.context)[0]["rooms"]
+            return {
+                "shop": shop,
+                "orders": require_operation("order.list").run(
+                    tx, node.context, waiting=True, limit=MAX_DASHBOARD_ITEMS
+                )[0],
+                "waiting": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
+                "linked": peer_count,
+                "others": max(0, catalog.get_coverage()["members"] - 1),
+                "publication": publication_status.get_publication_status(tx, node.context),
+                "notes": publication_status.list_feed_warnings(tx),
+                "rooms": [room for room in rooms if room["waits_for"] or room["news"]][:MAX_DASHBOARD_ITEMS],
+                "answers": sum(
+                    response["room"] is None and response["is_wanted"]
+                    for response in require_operation("wanted.answers").run(tx, node.context)[0]["answers"]
+                ),
+                "wishes": len(require_operation("licence.list").run(tx, node.context)[0]["wishes"]),
+            }
+
+        return await admin.render_page(request, "own.html", build)
+
+    async def show_health(request: web.Request) -> web.StreamResponse:
+        """Show peer connections and replication status in non-technical terms."""
+        peers_by_member = {peer["member"]: peer for peer in await list_connected_peers(node)}
+        snapshot, reasons = (
+            monitoring_peer_status.take_snapshot(node),
+            await request.app[READINESS_KEY].get_unready_reasons(),
+        )
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            status, _unused = founding.show_status(tx, node.context)
+            others = [member for member in status["members"] if member["member"] != node.context.member_id.hex()]
+            peer_status = monitoring_peer_status.format_peer_status(snapshot, node, catalog)
+            return {
+                "members": [member | {"link": peers_by_member.get(member["member"])} for member in others],
+                "linked": len(peers_by_member),
+                "publication": {name: status[name] for name in ("publishing", "why", "waiting")},
+                "notes": [*reasons, *status["notes"]],
+                "faults": status["faults"],
+                "told": [*peer_status["throttled"], *peer_status["dropped"]],
+                "url": node.context.config.public_url or node.url,
+                "is_hosted": bool(node.context.config.hosting_url),
+            }
+
+        return await admin.render_page(request, "health.html", build)
+
+    yield admin.page_route("/own", show_dashboard)
+    yield admin.page_route("/own/health", show_health)

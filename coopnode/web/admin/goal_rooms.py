@@ -1,0 +1,152 @@
+"""Admin pages for the member's goal rooms.
+
+The room page and its forms are shared with guests.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import NodeError
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import require_operation
+from coopnode.goal_rooms import calendar, guest_links
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.rendering import goal_room_forms
+
+PATH = "/own/rooms"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the goal room routes."""
+    node = admin.node
+
+    async def list_rooms(request: web.Request) -> web.StreamResponse:
+        """List rooms with pending actions and updates. `ask` preselects an invitee for a new room."""
+        return await render_list(request, request.query, "")
+
+    async def render_list(
+        request: web.Request, form: Form, error_message: str, status: int = 200
+    ) -> web.StreamResponse:
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            guests = require_operation("room.guests").run(tx, node.context)[0]["guests"]
+            return {
+                "rooms": require_operation("room.list").run(tx, node.context)[0]["rooms"],
+                "typed": form,
+                "ticked": goal_room_forms.parse_invitees(form),
+                "others": goal_room_forms.list_member_choices(catalog, node.context, node.context.member_id.hex()),
+                "trouble": error_message,
+                "dates_path": calendar.get_calendar_path(tx, node.context),
+                "guests": guests,
+                "link_of": find_guest_link(tx, guests, request.query.get("link", "")),
+            }
+
+        return await admin.render_page(request, "rooms.html", build, status=status)
+
+    def find_guest_link(tx: Transaction, guests: Iterable[Json], guest_key: str) -> Json | None:
+        """Return the guest identified by `guest_key` (room and seat) together with their private link."""
+        guest = next((guest for guest in guests if guest_key == f"{guest['room']}-{guest['seat']}"), None)
+        if guest is None:
+            return None
+        row = next(row for row in tx.goal_rooms.list_guests(bytes.fromhex(guest["room"])) if row.seat == guest["seat"])
+        return {**guest, "link": guest_links.decrypt_guest_token(node.context, row)}
+
+    async def create_room(request: web.Request, form: Form) -> web.StreamResponse:
+        """Open a room as the buyer. Fields: `problem`, `goal`, `title`, and the invitees in `ask`."""
+        title, goal = goal_room_forms.parse_new_room(form)
+        try:
+            result = await admin.run_operation(
+                "room.open", title=title, invite=goal_room_forms.parse_invitees(form), goal=goal
+            )
+        except NodeError as error:
+            return await render_list(request, form, str(error), 400)
+        return see_other(f"{PATH}/{result['room']}")
+
+    async def show_room(request: web.Request) -> web.StreamResponse:
+        """Show a room and mark it as read."""
+        response = await render_room(request, {}, "")
+        await admin.run_operation("room.seen", room=request.match_info["room"])
+        return response
+
+    async def render_room(
+        request: web.Request, form: Form, error_message: str, status: int = 200
+    ) -> web.StreamResponse:
+        room, link_seat = request.match_info["room"], request.query.get("link", "")
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            return goal_room_forms.build_room_context(
+                tx, node.context, catalog, room, f"{PATH}/{room}", form, error_message, link_seat=link_seat
+            )
+
+        return await admin.render_page(request, "room.html", build, status=status)
+
+    async def post_action(request: web.Request, form: Form) -> web.StreamResponse:
+        """Perform the room action named by `act`."""
+        room = request.match_info["room"]
+        try:
+            await node.run_action(lambda tx: goal_room_forms.perform_form_action(tx, node.context, room, form))
+        except NodeError as error:
+            return await render_room(request, form, str(error), 400)
+        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", form)
+
+    async def invite(request: web.Request, form: Form) -> web.StreamResponse:
+        """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `email`, `without_talk`."""
+        room = request.match_info["room"]
+        fields = {name: form.get(name, "") for name in ("member", "guest", "role", "email")}
+        try:
+            result = await admin.run_operation("room.invite", room=room, **fields, without_talk="without_talk" in form)
+        except NodeError as error:
+            return await render_room(request, {**form, "act": "invite"}, str(error), 400)
+        if result["link"]:
+            return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result["seat"])
+        return goal_room_forms.redirect_to_result(f"{PATH}/{room}", {"act": "remove"})
+
+    async def renew_guest_link(request: web.Request, form: Form) -> web.StreamResponse:
+        """Replace a `guest`'s link and show it in the room, or in the list if `from` is "list"."""
+        room, from_list = request.match_info["room"], form.get("from") == "list"
+        try:
+            result = await admin.run_operation("room.link", room=room, guest=form.get("guest", ""))
+        except NodeError as error:
+            return await (
+                render_list(request, {}, str(error), 400) if from_list else render_room(request, {}, str(error), 400)
+            )
+        if from_list:
+            return web.Response(status=303, headers={"Location": f"{PATH}?link={room}-{result['seat']}#link"})
+        return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result["seat"])
+
+    async def export_room(request: web.Request) -> web.StreamResponse:
+        """Download the whole room."""
+        return await node.read(goal_room_forms.export_response, node.context, request.match_info["room"])
+
+    async def download_calendar(request: web.Request) -> web.StreamResponse:
+        """Download the room's due dates as iCalendar."""
+        result = await admin.run_operation("room.calendar", room=request.match_info["room"])
+        return goal_room_forms.download_response(result["calendar"], "plan.ics", calendar.MEDIA_TYPE)
+
+    async def renew_calendar_url(_request: web.Request, _: Form) -> web.StreamResponse:
+        """Replace the member's private calendar URL, invalidating the old one."""
+        await admin.run_operation("room.dates", renew=True)
+        return web.Response(status=303, headers={"Location": f"{PATH}#dates"})
+
+    async def delete_room(request: web.Request, _: Form) -> web.StreamResponse:
+        """Delete a room that was closed or left."""
+        try:
+            await admin.run_operation("room.forget", room=request.match_info["room"])
+        except NodeError as error:
+            return await render_room(request, {}, str(error), 400)
+        return see_other(PATH, done="gone")
+
+    yield admin.page_route(PATH, list_rooms)
+    yield admin.form_route(PATH, create_room)
+    yield admin.form_route("/own/dates", renew_calendar_url)
+    yield admin.page_route(f"{PATH}/{{room}}", show_room)
+    yield admin.page_route(f"{PATH}/{{room}}/export", export_room)
+    yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar)
+    yield admin.form_route(f"{PATH}/{{room}}", post_action)
+    yield admin.form_route(f"{PATH}/{{room}}/invite", invite)
+    yield admin.form_route(f"{PATH}/{{room}}/link", renew_guest_link)
+    yield admin.form_route(f"{PATH}/{{room}}/forget", delete_room)

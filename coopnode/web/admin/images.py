@@ -1,0 +1,101 @@
+"""Image uploads for listings and storefront logos.
+
+Images are downscaled and referenced by hash. Other nodes fetch them on demand and verify the hash.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from functools import cache
+
+import aiohttp
+from aiohttp import web
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.i18n import _
+from coopnode.common.images import MAX_IMAGE_BYTES
+from coopnode.common.schemas import Json
+from coopnode.core import own_records
+from coopnode.storage.image_store import MB, ImageStore
+from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.middleware import csrf
+
+LISTING_FORM_PATH = "/own/stock/article"
+_CHUNK_BYTES, _MAX_FIELD_BYTES = 256 * 1024, 400
+_IMAGE_FIELDS = ("pictures", "picture_urls")
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the image upload routes."""
+    decode_lock = asyncio.Lock()
+
+    @cache
+    def get_image_store() -> ImageStore:
+        return ImageStore(
+            admin.node.context.data_dir.images, max_own_bytes=admin.node.context.config.most_own_pictures_mb * MB
+        )
+
+    def store_image(data: bytes) -> bytes:
+        own_records.check_disk_quota(admin.node.context)
+        return get_image_store().add_own_image(data)
+
+    async def upload_listing_image(request: web.Request) -> web.StreamResponse:
+        """Replace a listing's image."""
+        sku, digest = await store_upload(request)
+        await set_listing_images(sku, {"pictures": [digest]})
+        return see_other(LISTING_FORM_PATH, sku=sku, done="saved")
+
+    async def upload_logo(request: web.Request) -> web.StreamResponse:
+        """Set a storefront's logo."""
+        key, digest = await store_upload(request)
+        storefronts = (await admin.run_operation("storefront.list"))["storefronts"]
+        storefront = next((candidate for candidate in storefronts if candidate["key"] == key), None)
+        if storefront is None:
+            raise NotFoundError("You have no such storefront.")
+        await admin.run_operation("storefront.set", key=key, name=storefront["name"], logo=digest)
+        return see_other(f"/own/shops/{key}", done="saved")
+
+    async def store_upload(request: web.Request) -> tuple[str, bytes]:
+        """Store the uploaded image and return its target (SKU or storefront key) and hash."""
+        await admin.require_login(request)
+        target, data = await _receive_upload(request, admin.get_session_token(request))
+        async with decode_lock:  # decoding a large image uses a lot of memory
+            return target, await asyncio.to_thread(store_image, data)
+
+    async def remove_listing_image(_request: web.Request, form: Form) -> web.StreamResponse:
+        """Remove a listing's image."""
+        await set_listing_images(form.get("sku", ""), {})
+        return see_other(LISTING_FORM_PATH, sku=form.get("sku", ""), done="saved")
+
+    async def set_listing_images(sku: str, image_fields: Json) -> None:
+        listing = (await admin.run_operation("stock.show", sku=sku))["listing"]
+        other_fields = {name: value for name, value in listing.items() if name not in _IMAGE_FIELDS}
+        await admin.run_operation("stock.add", sku=sku, listing=other_fields | image_fields)
+
+    yield web.post("/own/stock/picture", upload_listing_image)
+    yield web.post("/own/shops/logo", upload_logo)
+    yield admin.form_route("/own/stock/picture/remove", remove_listing_image)
+
+
+async def _receive_upload(request: web.Request, session_token: str) -> tuple[str, bytes]:
+    """Return the form's `sku` field and file contents. The CSRF token must precede the file."""
+    form: dict[str, str] = {}
+    if not request.content_type.startswith("multipart/"):
+        raise InvalidInputError(_("Choose a file first."))
+    async for part in await request.multipart():
+        if not isinstance(part, aiohttp.BodyPartReader):
+            continue
+        if part.name != "file":
+            form[part.name or ""] = (await part.read_chunk(_MAX_FIELD_BYTES)).decode(errors="replace")
+            continue
+        csrf.check_csrf_token(session_token, form)
+        data = bytearray()
+        while chunk := await part.read_chunk(_CHUNK_BYTES):
+            data += chunk
+            if len(data) > MAX_IMAGE_BYTES:
+                raise InvalidInputError("This picture is too large: make it smaller first.")
+        if data:
+            return form.get("sku", ""), bytes(data)
+    csrf.check_csrf_token(session_token, form)
+    raise InvalidInputError(_("Choose a file first."))

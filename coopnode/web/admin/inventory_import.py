@@ -1,0 +1,222 @@
+"""Inventory upload page, with the same column mapping and report as `coopnode stock import`.
+
+Nothing is imported if a row is invalid, unless the member chooses to skip bad rows. A file that needs column mapping or
+a preview is stored until the next step, one file at a time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import aiohttp
+from aiohttp import web
+
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.schemas import Json
+from coopnode.inventory.importers import column_mapping
+from coopnode.inventory.importers import pipeline as import_pipeline
+from coopnode.inventory.importers.pipeline import ImportReport
+from coopnode.inventory.importers.reader import UnknownColumnsError, UnreadableFileError, has_vendor_format, open_table
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware import csrf
+
+MAX_FILE_BYTES = 100 * 1024 * 1024
+_CHUNK_BYTES = 256 * 1024
+_MAX_FIELD_BYTES = 200
+_UPLOAD_TIMEOUT_S = 15 * 60
+"""Limits how long one upload can block others."""
+_DEFAULT_CONTEXT: Json = {"report": None, "trouble": "", "imported": False, "found": None, "columns": None, "file": ""}
+
+
+@dataclass(frozen=True, slots=True)
+class UploadOptions:
+    """Whether to only preview an import, and whether to skip invalid rows."""
+
+    preview: bool
+    skip_bad_rows: bool
+
+    @classmethod
+    def from_form(cls, form: Form) -> UploadOptions:
+        """Read the options from a form."""
+        return cls(form.get("look") == "1", form.get("keep_going") == "1")
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the inventory import routes."""
+    node = admin.node
+    import_lock = asyncio.Lock()  # a double submit must not delete the first request's file
+
+    def get_upload_dir() -> Path:
+        """Return the directory that holds the pending upload."""
+        return node.context.data_dir.path / "import"
+
+    async def show_upload_form(request: web.Request) -> web.StreamResponse:
+        """Show the upload form."""
+        return await render(request, {})
+
+    async def render(request: web.Request, values: Json, status: int = 200) -> web.Response:
+        fields = {"fields": column_mapping.FIELD_LABELS}
+        return await admin.render_page(
+            request, "import.html", lambda *_: _DEFAULT_CONTEXT | fields | values, status=status
+        )
+
+    async def upload_file(request: web.Request) -> web.StreamResponse:
+        """Import an uploaded file, preview it, or ask for a column mapping."""
+        await admin.require_login(request)
+        async with import_lock:
+            await asyncio.to_thread(_reset_upload_dir, get_upload_dir())
+            try:
+                async with asyncio.timeout(_UPLOAD_TIMEOUT_S):
+                    file, form = await _receive_upload(request, admin.get_session_token(request), get_upload_dir())
+            except (InvalidInputError, UnreadableFileError, TimeoutError) as error:
+                await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
+                return await render(request, {"trouble": str(error) or i18n._("Choose the file again.")}, 400)
+            return await process_file(request, file, UploadOptions.from_form(form))
+
+    async def continue_import(request: web.Request, form: Form) -> web.StreamResponse:
+        """Continue with the stored file, using the submitted column mapping."""
+        async with import_lock:
+            return await continue_locked(request, form)
+
+    async def continue_locked(request: web.Request, form: Form) -> web.StreamResponse:
+        file = next(iter(get_upload_dir().glob("*")), None)
+        if file is None or file.name != form.get("file"):
+            return await render(request, {"trouble": i18n._("Choose the file again.")}, 400)
+        if "column-0" in form:
+            try:
+                await asyncio.to_thread(_save_column_mapping, admin, file, form)
+            except ParseError as error:
+                error_message = f"{str(error)[:1].upper()}{str(error)[1:]}."
+                return await render(
+                    request,
+                    {**await asyncio.to_thread(_get_column_mapping, admin, file), "trouble": error_message},
+                    400,
+                )
+        return await process_file(request, file, UploadOptions.from_form(form))
+
+    async def process_file(request: web.Request, file: Path, options: UploadOptions) -> web.StreamResponse:
+        report = ImportReport()
+        values: Json = {"report": report, "file": file.name}
+        try:
+            values["imported"], values["found"] = await run_import(file, report, options)
+            if options.preview:
+                values |= await asyncio.to_thread(_get_column_mapping, admin, file)
+        except UnknownColumnsError:
+            return await render(request, await asyncio.to_thread(_get_column_mapping, admin, file))
+        except (InvalidInputError, UnreadableFileError) as error:
+            await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
+            return await render(request, {"trouble": str(error)}, 400)
+        if values["imported"]:
+            await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
+        return await render(request, values)
+
+    async def run_import(file: Path, report: ImportReport, options: UploadOptions) -> tuple[bool, Json | None]:
+        """Import a file. Returns whether it was applied and, for a preview, what would change."""
+        with import_pipeline.acquire_import_lock(node.context.data_dir):
+            await admin.run_operation("import.begin")
+            try:
+                updated_at_ms, currency = node.context.env.now_ms(), node.context.config.currency
+                saved_mappings = await asyncio.to_thread(import_pipeline.load_column_mappings, node.context.data_dir)
+                records = await asyncio.to_thread(
+                    import_pipeline.read_records,
+                    file,
+                    "auto",
+                    currency,
+                    report,
+                    updated_at_ms,
+                    lookup_mapping=saved_mappings,
+                )
+                batches = import_pipeline.batch_records(records)
+                while batch := await asyncio.to_thread(next, batches, None):
+                    if options.skip_bad_rows or not report.bad:
+                        await admin.run_operation("import.rows", rows=batch)
+                own_format = await asyncio.to_thread(
+                    import_pipeline.detect_lossy_format, file, lookup_mapping=saved_mappings
+                )
+                if own_format:
+                    await admin.run_operation("import.recognise", form=own_format)
+                preview = await admin.run_operation("import.compare") if options.preview else None
+                if not options.preview and report.imported and (options.skip_bad_rows or not report.bad):
+                    await admin.run_operation("import.finish")
+                    return True, None
+            except BaseException:
+                await admin.run_operation("import.begin")
+                raise
+            await admin.run_operation("import.begin")
+            return False, preview
+
+    yield admin.page_route("/own/stock/import", show_upload_form)
+    yield web.post("/own/stock/import", upload_file)
+    yield admin.form_route("/own/stock/import/go-on", continue_import)
+
+
+def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:
+    """Return the template context with a proposed column mapping, if the file needs one."""
+    saved_mappings = import_pipeline.load_column_mappings(admin.node.context.data_dir)
+    try:
+        table = open_table(file, saved_mappings)
+    except UnreadableFileError:
+        return {"file": file.name}  # not tabular: the format defines the fields
+    mapping = saved_mappings(table.names)
+    if mapping is None and has_vendor_format(table):
+        return {"file": file.name}
+    return {"file": file.name, "columns": column_mapping.suggest_mapping(table, mapping)}
+
+
+def _save_column_mapping(admin: AdminAuth, file: Path, form: Form) -> None:
+    """Save the submitted column mapping. Raises ParseError if it is invalid."""
+    data_dir = admin.node.context.data_dir
+    table = open_table(file, import_pipeline.load_column_mappings(data_dir))
+    mapping = {column: form.get(f"column-{index}", "") for index, column in enumerate(table.columns)}
+    column_mapping.validate_mapping(mapping)
+    import_pipeline.save_column_mapping(data_dir, table.columns, mapping)
+
+
+def _remove_upload_dir(upload_dir: Path) -> None:
+    shutil.rmtree(upload_dir, ignore_errors=True)
+
+
+def _reset_upload_dir(upload_dir: Path) -> None:
+    """Delete the previous upload and recreate the directory."""
+    _remove_upload_dir(upload_dir)
+    upload_dir.mkdir(mode=0o700)
+
+
+async def _receive_upload(request: web.Request, session_token: str, upload_dir: Path) -> tuple[Path, dict[str, str]]:
+    """Save the uploaded file in `upload_dir` and return its path and the other form fields.
+
+    The CSRF token must precede the file, so a forged upload is never written to disk.
+    """
+    form: dict[str, str] = {}
+    file: Path | None = None
+    if not request.content_type.startswith("multipart/"):
+        raise InvalidInputError(i18n._("Choose a file first."))
+    async for part in await request.multipart():
+        if not isinstance(part, aiohttp.BodyPartReader):
+            continue
+        if part.name != "file":
+            form[part.name or ""] = (await part.read_chunk(_MAX_FIELD_BYTES)).decode(errors="replace")
+            continue
+        csrf.check_csrf_token(session_token, form)
+        if not part.filename:
+            break
+        # Use only the base name (shown in the report), never a client-supplied path.
+        file = upload_dir / (Path(part.filename.replace("\\", "/")).name[:100] or "stock.csv")
+        size = 0
+        with file.open("wb") as output:
+            while data := await part.read_chunk(_CHUNK_BYTES):
+                size += len(data)
+                if size > MAX_FILE_BYTES:
+                    raise InvalidInputError(
+                        i18n._("This file is too large for a page: `coopnode stock import` takes it.")
+                    )
+                output.write(data)
+    csrf.check_csrf_token(session_token, form)
+    if file is None:
+        raise InvalidInputError(i18n._("Choose a file first."))
+    return file, form

@@ -1,0 +1,80 @@
+"""Admin pages for invoice settings and order documents."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import _, translate_message
+from coopnode.common.schemas import Json
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.orders import operations as order_operations
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.shop import invoices
+
+PATH = "/own/papers"
+TEXT_FIELDS = (
+    *("name", "address", "postcode", "city", "country", "email", "phone", "vat_id", "tax_number", "registration"),
+    *("exempt", "exempt_code", "peppol", "abroad", "reverse", "holder", "iban", "bic", "note", "prefix"),
+)
+MAX_DAYS_DIGITS = 3
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the invoice settings and document routes."""
+
+    async def show_settings(request: web.Request) -> web.StreamResponse:
+        """Show the invoice settings."""
+        return await render(request, None, "")
+
+    async def render(
+        request: web.Request, form: Form | None, error_message: str, status: int = 200
+    ) -> web.StreamResponse:
+        settings = await admin.run_operation("papers.show")
+        fields = (
+            settings
+            if form is None
+            else {name: form.get(name, "") for name in (*TEXT_FIELDS, "days", "automatic", "exports")}
+        )
+        values = {"one": fields, "seller": settings["seller"], "lacks": settings["lacks"], "trouble": error_message}
+        return await admin.render_page(request, "letterhead.html", lambda *_: values, status=status)
+
+    async def save_settings(request: web.Request, form: Form) -> web.StreamResponse:
+        """Save the invoice settings."""
+        days = form.get("days", "").strip() or "0"
+        if not (days.isascii() and days.isdigit() and len(days) <= MAX_DAYS_DIGITS):
+            return await render(request, form, _("Write the days as whole numbers."), 400)
+        settings: Json = {name: form.get(name, "").replace("\r\n", "\n") for name in TEXT_FIELDS}
+        settings |= {"days": int(days), "automatic": "automatic" in form, "exports": "exports" in form}
+        try:
+            await admin.run_operation("papers.set", said=settings)
+        except NodeError as error:
+            return await render(request, form, translate_message(str(error)), 400)
+        return see_other(PATH, done="saved")
+
+    async def show_document(request: web.Request) -> web.StreamResponse:
+        """Show an order document for `side`, or download it with `format=ubl`."""
+        order, side = request.match_info["order"], request.query.get("side", "")
+        order_path = f"/own/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")
+
+        def find_thread_id(tx: Transaction) -> bytes:
+            return order_operations.find_order(tx, order, side).thread_id
+
+        return await invoices.render_document(
+            admin.node, admin.cache, request, find_thread_id, order_path, is_seller=side != OrderSide.BUYER
+        )
+
+    async def void_invoice(request: web.Request, _: Form) -> web.StreamResponse:
+        """Void an invoice so that it can be reissued."""
+        order = request.match_info["order"]
+        await admin.run_operation("order.retract", order=order, invoice=request.match_info["number"])
+        return see_other(f"/own/orders/{order}", side=OrderSide.SELLER.value, done="stepped")
+
+    yield admin.page_route(PATH, show_settings)
+    yield admin.form_route(PATH, save_settings)
+    yield admin.form_route("/own/orders/{order}/invoice/{number}/retract", void_invoice)
+    yield admin.page_route("/own/orders/{order}/{paper:order|confirmation}", show_document)
+    yield admin.page_route("/own/orders/{order}/{paper:parcel|invoice|credit}/{number}", show_document)

@@ -1,0 +1,45 @@
+"""Parse the admin order forms into order event data.
+
+A form lists the quantity of each line it displayed, so concurrent changes to the order are never shipped, returned or
+cancelled by accident.
+"""
+
+from __future__ import annotations
+
+from coopnode.common import money
+from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.web.admin.auth import Form
+
+QUANTITY_PREFIX = "packs"
+"""Followed by the line number, names the quantity field of an order line."""
+TEXT_FIELDS = ("text", "why", "carrier", "track", "where", "how", "state")
+NUMBER_FIELDS = ("parcel", "delivery")
+
+
+def parse_event_data(form: Form) -> Json:
+    """Return the event data in a form. Raises InvalidInputError."""
+    data: Json = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").replace("\r\n", "\n").strip())}
+    data |= {name: _parse_int(form[name]) for name in NUMBER_FIELDS if form.get(name)}
+    if form.get("amount", "").strip():
+        try:
+            data["amount_minor"] = money.parse_amount(form["amount"], form.get("currency", ""))
+        except ParseError as error:
+            raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:].rstrip('.')}.") from error
+    rows = [
+        (_parse_int(name.removeprefix(QUANTITY_PREFIX)), _parse_int(text.strip() or "0"))
+        for name, text in form.items()
+        if name.startswith(QUANTITY_PREFIX)
+    ]
+    if rows:
+        data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
+        if not data["lines"]:
+            raise InvalidInputError(_("Choose at least one pack."))
+    return data
+
+
+def _parse_int(text: str) -> int:
+    if not (text.isascii() and text.isdigit() and len(text) <= 9):
+        raise InvalidInputError(_("Write how many packs as a whole number."))
+    return int(text)

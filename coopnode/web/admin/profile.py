@@ -1,0 +1,95 @@
+"""Admin pages for the shop's public profile and testimonials."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from decimal import Decimal, InvalidOperation
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.goal_rooms import testimonial_operations
+from coopnode.shopping import opening_hours
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form, see_other
+
+TEXT_FIELDS = ("name", "text", "address", "country", "phone", "email", "url", "opening_hours")
+DEGREE_E7 = 10_000_000
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the profile routes."""
+
+    async def show_profile(request: web.Request) -> web.StreamResponse:
+        """Show the profile form."""
+        return await render(request, None, "")
+
+    async def render(
+        request: web.Request, form: Form | None, error_message: str, status: int = 200
+    ) -> web.StreamResponse:
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            member = catalog.get_member(admin.node.context.member_id)
+            values = _to_form_values(member["profile"], member["name"]) if form is None else dict(form)
+            return {
+                "one": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
+                "trouble": error_message,
+                **testimonial_operations.serialize_received_testimonials(tx, admin.node.context, catalog),
+            }
+
+        return await admin.render_page(request, "profile.html", build, status=status)
+
+    async def save_profile(request: web.Request, form: Form) -> web.StreamResponse:
+        """Save the shop's profile."""
+        try:
+            await admin.run_operation("profile.set", profile=_parse_form(form))
+        except NodeError as error:
+            return await render(request, form, str(error), 400)
+        return see_other(f"/members/{admin.node.context.member_id.hex()}")
+
+    async def publish_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
+        """Publish a buyer's testimonial."""
+        await admin.run_operation("reference.publish", key=form.get("key", ""))
+        return see_other("/own/profile", done="saved")
+
+    async def hide_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
+        """Unpublish a testimonial."""
+        await admin.run_operation("reference.hide", key=form.get("key", ""))
+        return see_other("/own/profile", done="gone")
+
+    yield admin.page_route("/own/profile", show_profile)
+    yield admin.form_route("/own/profile", save_profile)
+    yield admin.form_route("/own/references", publish_testimonial)
+    yield admin.form_route("/own/references/hide", hide_testimonial)
+
+
+def _to_form_values(profile: Json, name: str) -> Json:
+    values = {"name": name} | {field: profile[field] for field in TEXT_FIELDS if field in profile}
+    if "opening_hours" in values:
+        values["opening_hours"] = opening_hours.format_opening_hours(values["opening_hours"])
+    values["languages"] = ", ".join(profile.get("languages", ()))
+    if "place" in profile:
+        values["place"] = ", ".join(f"{profile['place'][field] / DEGREE_E7:.5f}" for field in ("lat_e7", "lon_e7"))
+    return values
+
+
+def _parse_form(form: Form) -> Json:
+    """Parse the profile form. Raises InvalidInputError."""
+    profile: Json = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").strip().replace("\r\n", "\n"))}
+    if "country" in profile:
+        profile["country"] = profile["country"].upper()
+    languages = [language.strip() for language in form.get("languages", "").split(",") if language.strip()]
+    if languages:
+        profile["languages"] = languages
+    coordinates = form.get("place", "").strip()
+    if coordinates:
+        try:
+            latitude, longitude = (int(Decimal(part.strip()) * DEGREE_E7) for part in coordinates.split(","))
+        except (ValueError, InvalidOperation, OverflowError):
+            raise InvalidInputError(
+                _("Write the place as two numbers, as maps show them: 47.05123, 8.30590.")
+            ) from None
+        profile["place"] = {"lat_e7": latitude, "lon_e7": longitude}
+    return profile

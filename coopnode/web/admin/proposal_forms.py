@@ -1,0 +1,457 @@
+"""Form definitions for each kind of proposal.
+
+A form is a list of fields and a function that converts the submitted values to arguments for `vote.propose`, so one
+template renders all of them. That operation does the validation, as it does for the CLI.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+
+from coopnode.catalog.search import tokenizer
+from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.i18n import _
+from coopnode.common.money import parse_price
+from coopnode.common.schemas import Json
+from coopnode.governance import parsing as governance_parsing
+from coopnode.governance.views import GovernanceView
+from coopnode.protocol.governance import charter
+from coopnode.protocol.governance.parameters import CRITERION_PREFIX
+from coopnode.protocol.governance.state import ACTIVE, ASSOCIATE, DORMANT, EXPELLED, LEFT
+from coopnode.web.rendering import filters
+
+Form = Mapping[str, str]
+Choices = tuple[tuple[str, str], ...]
+"""(value, label) pairs."""
+QUESTION_KIND = "question"
+
+
+@dataclass(frozen=True, slots=True)
+class ProposalField:
+    """One field of a proposal form."""
+
+    name: str
+    label: str
+    hint: str = ""
+    choices: Choices | None = None
+    """The options, or None for a text input."""
+    multiple: bool = False
+    """Whether several options or lines are allowed."""
+    is_required: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class ProposalForm:
+    """The form for one kind of proposal."""
+
+    key: str
+    title: str
+    description: str
+    """What the proposal is for and what effect it has."""
+    example: str
+    """An example title."""
+    decision: str
+    """The decision class whose voting rule is displayed, or "" if it depends on the input."""
+    to_arguments: Callable[[Form], Json]
+    """Returns the arguments for `vote.propose` other than title and text. Raises InvalidInputError."""
+    fields: tuple[ProposalField, ...] = ()
+
+
+@dataclass(frozen=True)
+class ProposalForms:
+    """The proposal forms available in the co-op's current state."""
+
+    governance: GovernanceView
+    applications: Iterable[Json]
+    can_appeal: bool
+
+    def list_available(self) -> list[ProposalForm]:
+        """Return the forms in which every select field has at least one option."""
+        forms = [
+            *(
+                self._question_form(),
+                self._options_form(),
+                self._number_form(),
+                self._policy_form(),
+                self._spending_form(),
+                self._election_form(),
+            ),
+            *(
+                self._recall_form(),
+                self._admission_form(),
+                self._criterion_form(),
+                self._suspension_form(),
+                self._expulsion_form(),
+            ),
+            *(self._reinstatement_form(), self._key_recovery_form(), self._appeal_form(), self._rule_form()),
+        ]
+        return [form for form in forms if all(field.choices is None or field.choices for field in form.fields)]
+
+    def get(self, key: str) -> ProposalForm:
+        """Return the form for `key`, falling back to the yes/no question."""
+        return next((form for form in self.list_available() if form.key == key), self._question_form())
+
+    # Questions and parameters
+
+    def _question_form(self) -> ProposalForm:
+        return ProposalForm(
+            QUESTION_KIND,
+            _("A question"),
+            _("Members answer yes or no. What it says is a resolution: people carry it out."),
+            _("Shall we open on Mondays?"),
+            charter.ORDINARY,
+            lambda _form: {},
+        )
+
+    def _options_form(self) -> ProposalForm:
+        return ProposalForm(
+            "options",
+            _("A choice"),
+            _("Members choose from what you write down."),
+            _("Which day for the market?"),
+            charter.ORDINARY,
+            lambda form: {"options": _split_lines(form.get("options", "")), **_parse_voting_method(form)},
+            (
+                ProposalField("options", _("What is there to choose from?"), _("One on each line"), multiple=True),
+                *_voting_method_fields(),
+            ),
+        )
+
+    def _number_form(self) -> ProposalForm:
+        numbers = [policy for policy in self._policies if policy["reach"]]
+        fee = [policy for policy in numbers if policy["name"] == "fee_bp"]
+        others = [policy for policy in numbers if policy["decision"] == charter.NUMBER and policy not in fee]
+        return ProposalForm(
+            "number",
+            _("The fee, or another number"),
+            _(
+                "Each member names the value that it thinks right, and the median wins: nobody gains by exaggerating. "
+                "It holds on every node as soon as the vote is over."
+            ),
+            _("Our fee for next year"),
+            charter.NUMBER,
+            lambda form: {"effect": {"what": "number", "name": form.get("name", "")}},
+            (ProposalField("name", _("Which number?"), choices=_policy_choices(fee + others)),),
+        )
+
+    def _policy_form(self) -> ProposalForm:
+        return ProposalForm(
+            "set",
+            _("A rule value"),
+            _("Sets one of the values under “Fee and rules” to what you write here, if the members say yes."),
+            _("Two seconders for each proposal"),
+            "",
+            lambda form: {
+                "effect": {"what": "set", "name": form.get("name", ""), "value": form.get("value", "").strip()}
+            },
+            (
+                ProposalField("name", _("Which value?"), choices=_policy_choices(self._policies)),
+                ProposalField(
+                    "value", _("What shall it be?"), _("A share as 1.5%, a time as 30d or 12h, else a number or a word")
+                ),
+            ),
+        )
+
+    def _spending_form(self) -> ProposalForm:
+        def to_arguments(form: Form) -> Json:
+            currency = form.get("currency", "").strip().upper()
+            try:
+                amount_minor = parse_price(form.get("amount", ""), currency)
+            except ParseError as error:
+                raise InvalidInputError(
+                    "Write the amount as a number, such as 500 or 49.90, and its currency."
+                ) from error
+            recipient = form.get("to", "").strip()
+            return {"effect": {"what": "spend", "amount_minor": amount_minor, "currency": currency, "to": recipient}}
+
+        return ProposalForm(
+            "spend",
+            _("Money"),
+            _("Spends money of the co-op. The minutes say that it was decided; whoever keeps the till pays."),
+            _("A second-hand van"),
+            charter.SPENDING,
+            to_arguments,
+            (
+                ProposalField("amount", _("How much?")),
+                ProposalField("currency", _("Currency"), _("Three letters, such as EUR")),
+                ProposalField("to", _("Who gets it, or what is it for?")),
+            ),
+        )
+
+    # Offices
+
+    def _election_form(self) -> ProposalForm:
+        def to_arguments(form: Form) -> Json:
+            candidates = _split_lines(form.get("candidates", ""))
+            office = form.get("office", "").strip()
+            term_ms = governance_parsing.parse_duration(form.get("term", ""))
+            effect = {"what": "elect", "office": office, "candidates": candidates, "term_ms": term_ms}
+            return {"effect": effect, **_parse_voting_method(form, "ranked")}
+
+        terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("half a year")))
+        return ProposalForm(
+            "elect",
+            _("An election"),
+            _("Fills an office for some time. “tellers” are those who sign the minute book."),
+            _("Our board for the next two years"),
+            charter.ELECTION,
+            to_arguments,
+            (
+                ProposalField("office", _("Which office?"), _("Such as board, treasurer or tellers")),
+                ProposalField(
+                    "candidates", _("Who stands for it?"), choices=self._member_choices(ACTIVE), multiple=True
+                ),
+                ProposalField("term", _("For how long?"), choices=terms),
+                *_voting_method_fields("ranked"),
+            ),
+        )
+
+    def _recall_form(self) -> ProposalForm:
+        holders = [(holder, office) for office, office_holders in self._offices.items() for holder in office_holders]
+
+        def to_arguments(form: Form) -> Json:
+            member, _space, office = form.get("holder", "").partition(" ")
+            return {"effect": {"what": "recall", "member": member, "office": office}}
+
+        return ProposalForm(
+            "recall",
+            _("End a term of office"),
+            _("Whoever is chosen here holds the office no longer. The seat stays empty until the next election."),
+            _("End the treasurer's term"),
+            charter.RECALL,
+            to_arguments,
+            (
+                ProposalField(
+                    "holder",
+                    _("Whose?"),
+                    choices=tuple(
+                        (f"{holder['member']} {office}", f"{holder['name']}, {office}") for holder, office in holders
+                    ),
+                ),
+            ),
+        )
+
+    # Membership
+
+    def _admission_form(self) -> ProposalForm:
+        applicants = tuple((application["member"], application["name"]) for application in self.applications)
+        return ProposalForm(
+            "admit",
+            _("Admit a business"),
+            _("It has applied and becomes a member as soon as the vote is over."),
+            _("Welcome the new dairy"),
+            charter.ADMISSION,
+            lambda form: {"effect": {"what": "admit", "application": form.get("application", "")}},
+            (ProposalField("application", _("Who?"), choices=applicants),),
+        )
+
+    def _criterion_form(self) -> ProposalForm:
+        def to_arguments(form: Form) -> Json:
+            name = re.sub(r"\W+", "_", tokenizer.fold_text(form.get("criterion", ""))).strip("_")
+            if not name:
+                raise InvalidInputError("Give the criterion a short name, such as local.")
+            return {"effect": {"what": "set", "name": CRITERION_PREFIX + name, "value": form.get("asked", "").strip()}}
+
+        return ProposalForm(
+            "criterion",
+            _("Something to vouch for"),
+            _("Members then vouch for each other that it is so, and buyers can search by it."),
+            _("Vouch for local growers"),
+            charter.ORDINARY,
+            to_arguments,
+            (
+                ProposalField("criterion", _("Short name"), _("Such as local, organic or repairs")),
+                ProposalField("asked", _("What must be true?"), _("Such as: Is most of it grown within 50 km?")),
+            ),
+        )
+
+    def _suspension_form(self) -> ProposalForm:
+        durations = (("7d", _("one week")), ("30d", _("30 days")), ("90d", _("90 days")), ("180d", _("180 days")))
+        return ProposalForm(
+            "suspend",
+            _("Suspend a member"),
+            _("Takes its vote away, and its articles out of the search, for some time."),
+            _("Too many orders were not sent"),
+            charter.SUSPENSION,
+            lambda form: {
+                "effect": {
+                    "what": "suspend",
+                    "member": form.get("member", ""),
+                    "for_ms": governance_parsing.parse_duration(form.get("time", "")),
+                }
+            },
+            (
+                ProposalField("member", _("Whom?"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT)),
+                ProposalField("time", _("For how long?"), choices=durations),
+            ),
+        )
+
+    def _expulsion_form(self) -> ProposalForm:
+        return ProposalForm(
+            "expel",
+            _("Expel a member"),
+            _("It is heard first, and may ask the members to lift the decision before it takes effect."),
+            _("Why it cannot stay with us"),
+            charter.EXPULSION,
+            lambda form: {"effect": {"what": "expel", "member": form.get("member", "")}},
+            (
+                ProposalField(
+                    "member", _("Whom?"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT, "suspended")
+                ),
+            ),
+        )
+
+    def _reinstatement_form(self) -> ProposalForm:
+        return ProposalForm(
+            "reinstate",
+            _("Take a member back"),
+            _("Ends a suspension, gives a vote to who trades without one, or takes a former member in again."),
+            _("Welcome back"),
+            charter.ADMISSION,
+            lambda form: {"effect": {"what": "reinstate", "member": form.get("member", "")}},
+            (
+                ProposalField(
+                    "member", _("Whom?"), choices=self._member_choices("suspended", ASSOCIATE, LEFT, EXPELLED)
+                ),
+            ),
+        )
+
+    def _key_recovery_form(self) -> ProposalForm:
+        return ProposalForm(
+            "rekey",
+            _("A new key for a member"),
+            _(
+                "For who has lost all keys. Whoever has made the line will speak for that member: its articles, its "
+                "orders, its vote. Do not trust a message: go there or call, and let the member read its number to you."
+            ),
+            _("A new key after the fire"),
+            charter.ADMISSION,
+            lambda form: {"effect": {"what": "rekey", "statement": form.get("line", "").strip()}},
+            (
+                ProposalField(
+                    "line",
+                    _("The line that the member has sent you"),
+                    _("`coopnode key regain` makes it"),
+                    multiple=True,
+                ),
+            ),
+        )
+
+    def _appeal_form(self) -> ProposalForm:
+        return ProposalForm(
+            "appeal",
+            _("Appeal"),
+            _("The members have decided to expel you. Ask them to lift it before it takes effect."),
+            _("Why I should stay"),
+            charter.APPEAL,
+            lambda _form: {"effect": {"what": "appeal"}},
+            # A select field without options hides the form.
+            () if self.can_appeal else (ProposalField("", "", choices=()),),
+        )
+
+    def _rule_form(self) -> ProposalForm:
+        def to_arguments(form: Form) -> Json:
+            values = {
+                name: text for name in (*_DURATION_FIELDS, *_PERCENT_FIELDS) if (text := form.get(name, "").strip())
+            }
+            if not values:
+                raise InvalidInputError("Say at least one thing that shall change.")
+            rule = {
+                f"{name}_ms": governance_parsing.parse_duration(text)
+                for name, text in values.items()
+                if name in _DURATION_FIELDS
+            }
+            rule |= {
+                f"{name}_bp": governance_parsing.parse_percentage(text)
+                for name, text in values.items()
+                if name in _PERCENT_FIELDS
+            }
+            return {"effect": {"what": "rule", "decision": form.get("decision", ""), "rule": rule}}
+
+        unchanged_hint = _("Empty: as it is now")
+        duration_hint = _("Such as 12h or 7d. {rest}", rest=unchanged_hint)
+        return ProposalForm(
+            "rule",
+            _("How we decide"),
+            _("Changes how one class of decisions is taken. What is under way keeps the rule that it began with."),
+            _("Two weeks to vote on spending"),
+            charter.CHARTER,
+            to_arguments,
+            (
+                ProposalField(
+                    "decision",
+                    _("Which decisions?"),
+                    choices=tuple(
+                        (decision, filters.format_decision_class(decision)) for decision in charter.DEFAULT_RULES
+                    ),
+                ),
+                ProposalField("notice", _("Time to discuss before voting begins"), duration_hint, is_required=False),
+                ProposalField("window", _("Time to vote"), duration_hint, is_required=False),
+                ProposalField("quorum", _("How many must take part, in per cent"), unchanged_hint, is_required=False),
+                ProposalField(
+                    "threshold",
+                    _("Share of yes that carries it, in per cent"),
+                    _("50: more than half. {rest}", rest=unchanged_hint),
+                    is_required=False,
+                ),
+                ProposalField("timelock", _("Time until it is in force"), duration_hint, is_required=False),
+            ),
+        )
+
+    @cached_property
+    def _policies(self) -> list[Json]:
+        return self.governance.list_policy()
+
+    @cached_property
+    def _offices(self) -> dict[str, list[Json]]:
+        officers = self.governance.get_tellers()
+        elected = [teller for teller in officers["tellers"] if teller["elected"]]
+        return {**officers["offices"], **({"tellers": elected} if elected else {})}
+
+    @cached_property
+    def _roster(self) -> list[Json]:
+        return sorted(self.governance.list_roster(), key=lambda member: (member["name"].casefold(), member["member"]))
+
+    def _member_choices(self, *statuses: str) -> Choices:
+        return tuple((member["member"], member["name"]) for member in self._roster if member["status"] in statuses)
+
+
+_DURATION_FIELDS, _PERCENT_FIELDS = ("notice", "window", "timelock"), ("quorum", "threshold")
+
+
+def _split_lines(text: str) -> list[str]:
+    return [line.strip() for line in text.splitlines() if line.strip()]
+
+
+def _policy_choices(policies: Iterable[Json]) -> Choices:
+    """Return the policy parameters as options, labeled with their current values."""
+    return tuple((policy["name"], f"{filters.format_policy_name(policy)} ({policy['text']})") for policy in policies)
+
+
+def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, ProposalField]:
+    """Return the fields for the voting method and the number of winners."""
+    labels = {
+        "approval": _("Tick all that are right"),
+        "ranked": _("Number them: the best is 1"),
+        "score": _("Give each 0 to 5 points"),
+        "star": _("0 to 5 points, then the better liked of the best two"),
+    }
+    order = sorted(labels, key=lambda method: method != default)
+    return (
+        ProposalField(
+            "method", _("How do members answer?"), choices=tuple((method, labels[method]) for method in order)
+        ),
+        ProposalField(
+            "seats", _("How many of them win?"), _("Empty: one, or as many tellers as there must be"), is_required=False
+        ),
+    )
+
+
+def _parse_voting_method(form: Form, method: str = "approval") -> Json:
+    seats = form.get("seats", "").strip()
+    if seats and not (seats.isascii() and seats.isdigit() and 0 < int(seats[:9]) <= 32):
+        raise InvalidInputError("Write how many shall win as a whole number from 1 to 32.")
+    return {"method": form.get("method", "") or method, "seats": int(seats or 0)}

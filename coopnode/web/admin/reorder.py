@@ -1,0 +1,61 @@
+"""Admin pages for low stock, suppliers and reorder points."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.models import SearchQuery
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _
+from coopnode.shopping.models import ShoppingList
+from coopnode.web.admin.auth import AdminAuth, Form, see_other
+from coopnode.web.admin.inventory import parse_stock_quantity
+from coopnode.web.services.shopping import ShoppingService
+
+PATH = "/own/reorder"
+
+
+def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.RouteDef]:
+    """Return the reorder routes."""
+
+    async def render(
+        request: web.Request, submitted: Form | None = None, error_message: str = "", status: int = 200
+    ) -> web.StreamResponse:
+        result = await admin.run_operation("reorder.list")
+        shopping_list = ShoppingList(result["list"])
+        matches = await shopping.match_list(
+            shopping_list, SearchQuery(excluded_seller=admin.node.context.member_id), for_member=True
+        )
+        sku = request.query.get("sku", "")
+        rule = submitted or next((listing for listing in result["articles"] if listing["sku"] == sku), {"sku": sku})
+        fields = {name: rule.get(name, "") for name in ("sku", "point", "lot", "line")}
+        values = {**result, "matches": matches, "one": fields, "trouble": error_message}
+        return await admin.render_page(request, "reorder.html", lambda *_unused: values, status=status)
+
+    async def show_low_stock(request: web.Request) -> web.StreamResponse:
+        """Show low-stock products and who sells them. `sku` prefills the form."""
+        return await render(request)
+
+    async def save_reorder_rule(request: web.Request, form: Form) -> web.StreamResponse:
+        """Set a product's reorder point and quantity."""
+        try:
+            quantity = form.get("lot", "").strip() or "1"
+            if not (quantity.isascii() and quantity.isdigit() and len(quantity) <= 9):
+                raise InvalidInputError(_("Write how many to buy as a whole number."))
+            point_milli = parse_stock_quantity(form.get("point", ""))["quantity_milli"]
+            rule = {"point_milli": point_milli, "lot": int(quantity), "line": form.get("line", "").strip()}
+            await admin.run_operation("reorder.set", sku=form.get("sku", "").strip(), **rule)
+        except NodeError as error:
+            return await render(request, form, str(error), 400)
+        return see_other(PATH, done="watched")
+
+    async def remove_reorder_rule(_: web.Request, form: Form) -> web.StreamResponse:
+        """Delete a product's reorder rule."""
+        await admin.run_operation("reorder.remove", sku=form.get("sku", ""))
+        return see_other(PATH, done="gone")
+
+    yield admin.page_route(PATH, show_low_stock)
+    yield admin.form_route(PATH, save_reorder_rule)
+    yield admin.form_route(f"{PATH}/remove", remove_reorder_rule)

@@ -1,0 +1,77 @@
+"""Admin pages for requests for quotation and their responses.
+
+Requests are public, while responses are visible only to the member.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import require_operation
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form, see_other
+
+_ = i18n._
+PATH = "/own/wanted"
+ROOMS_PATH = "/own/rooms"
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the RFQ routes."""
+
+    async def show_responses(request: web.Request) -> web.StreamResponse:
+        """Show the responses that the member has received and sent."""
+
+        def build(tx: Transaction, _shelf: CatalogReader) -> Json:
+            return require_operation("wanted.answers").run(tx, admin.node.context)[0]
+
+        return await admin.render_page(request, "answers.html", build)
+
+    async def publish_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
+        """Publish a request to all members."""
+        names = ("text", "purpose", "where", "budget", "kind")
+        days = form.get("days", "").strip() or "30"
+        if not (days.isascii() and days.isdigit() and len(days) < 5):
+            raise InvalidInputError(_("Write the days as a whole number, such as 30."))
+        fields = {name: form.get(name, "") for name in names}
+        await admin.run_operation("wanted.add", what=form.get("what", ""), days=int(days), **fields)
+        return see_other("/wanted", done="told")
+
+    async def withdraw_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
+        """Withdraw a request."""
+        await admin.run_operation("wanted.remove", what=form.get("what", ""))
+        return see_other("/wanted", done="gone")
+
+    async def respond_to_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
+        """Respond to another member's request."""
+        fields = {name: form.get(name, "") for name in ("member", "wish", "kind", "text", "goods")}
+        await admin.run_operation("wanted.answer", **fields)
+        return see_other("/wanted", done="answered")
+
+    async def open_room(_unused: web.Request, form: Form) -> web.StreamResponse:
+        """Open a goal room with the authors of the selected responses."""
+        room = await admin.run_operation(
+            "wanted.meet", answers=form.get("answers", "").split(), title=form.get("title", "")
+        )
+        return see_other(f"{ROOMS_PATH}/{room['room']}")
+
+    async def send_private_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
+        """Send a request only to the given members, one per line."""
+        members = [line for line in form.get("members", "").splitlines() if line.strip()]
+        goal = {"goal": form["goal"]} if form.get("goal", "").strip() else None
+        fields = {"members": members, "title": form.get("title", ""), "goal": goal, "apart": bool(form.get("apart"))}
+        rooms = (await admin.run_operation("wanted.ask", **fields))["rooms"]
+        return see_other(f"{ROOMS_PATH}/{rooms[0]['room']}" if len(rooms) == 1 else ROOMS_PATH)
+
+    yield admin.page_route(PATH, show_responses)
+    yield admin.form_route(PATH, publish_rfq)
+    yield admin.form_route(f"{PATH}/remove", withdraw_rfq)
+    yield admin.form_route(f"{PATH}/answer", respond_to_rfq)
+    yield admin.form_route(f"{PATH}/meet", open_room)
+    yield admin.form_route(f"{PATH}/ask", send_private_rfq)

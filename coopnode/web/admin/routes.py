@@ -1,0 +1,71 @@
+"""Routes of the admin pages.
+
+They call the same operations as the CLI. All access control goes through `AdminAuth`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache
+from coopnode.node.runtime import NodeRuntime
+from coopnode.web.admin import (
+    dashboard,
+    discounts,
+    feeds,
+    goal_rooms,
+    governance,
+    group_buys,
+    guides,
+    images,
+    inventory,
+    inventory_export,
+    inventory_import,
+    invoices,
+    login,
+    orders,
+    profile,
+    reorder,
+    rfqs,
+    shipping,
+    storefronts,
+    tenant_export,
+    treasury,
+    treasury_statements,
+)
+from coopnode.web.admin import shopping as shopping_admin
+from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.services.shopping import ShoppingService
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> Iterator[web.RouteDef]:
+    """Return all admin routes."""
+    admin = AdminAuth(node, cache)
+    for module in (
+        login,
+        dashboard,
+        orders,
+        inventory,
+        inventory_import,
+        inventory_export,
+        feeds,
+        images,
+        profile,
+        storefronts,
+        shipping,
+        discounts,
+        invoices,
+        treasury,
+        treasury_statements,
+        guides,
+        shopping_admin,
+        group_buys,
+        goal_rooms,
+        rfqs,
+        governance,
+        tenant_export,
+    ):
+        yield from module.create_routes(admin)
+    yield from reorder.create_routes(admin, shopping)

@@ -1,0 +1,73 @@
+"""Self-service export that lets a tenant move their node to another machine.
+
+The host builds the archive when its tenant proxy sees the command header in the response. The archive contains the
+member's keys, so a recent login is required in case a browser was left open or stolen.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.node.hosting import archive_encryption
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, Form
+from coopnode.web.middleware import sessions
+
+MOVE_PATH = "/own/move"
+HOST_COMMAND_HEADER = "Coopnode-Ask-Host"
+"""Response header that carries a command to the host, which strips it: `EXPORT_COMMAND` and a code, or
+`CLOSE_COMMAND`.
+"""
+EXPORT_COMMAND, CLOSE_COMMAND = "pack", "close"
+RECENT_LOGIN_MS = 15 * sessions.MINUTE_MS
+
+
+def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
+    """Return the tenant export routes."""
+    node = admin.node
+
+    def is_recent_login(tx: Transaction, token: str) -> bool:
+        now_ms = node.context.env.now_ms()
+        session = sessions.find_session(tx, token, now_ms)
+        return session is not None and now_ms - session.created_at_ms < RECENT_LOGIN_MS
+
+    def require_tenant() -> None:
+        if not node.context.config.hosting_url:
+            raise NotFoundError("This node is on its own machine: docs/how-to.md says how it moves.")
+
+    async def show_export(request: web.Request) -> web.StreamResponse:
+        """Show the export page with a new encryption code for the archive."""
+        require_tenant()
+        code = archive_encryption.format_code(node.context.env.random_bytes(archive_encryption.CODE_BYTES))
+
+        def build(tx: Transaction, _shelf: CatalogReader) -> Json:
+            return {"code": code, "is_fresh": is_recent_login(tx, admin.get_session_token(request))}
+
+        return await admin.render_page(request, "move.html", build)
+
+    async def request_export(request: web.Request, form: Form) -> web.StreamResponse:
+        """Ask the host to send the archive."""
+        require_tenant()
+        code = archive_encryption.format_code(archive_encryption.parse_code(form.get("code", "")))
+        if not await node.read(is_recent_login, admin.get_session_token(request)):
+            raise NodeError(
+                _("Your keys go along. Log out and in again first: then nobody takes them from an open browser."),
+                status=403,
+                problem="login",
+            )
+        return web.Response(status=204, headers={HOST_COMMAND_HEADER: f"{EXPORT_COMMAND} {code}"})
+
+    async def close_tenant(_request: web.Request, _form: Form) -> web.StreamResponse:
+        """Tell the host that this member has moved elsewhere."""
+        require_tenant()
+        return web.Response(status=204, headers={HOST_COMMAND_HEADER: CLOSE_COMMAND})
+
+    yield admin.page_route(MOVE_PATH, show_export)
+    yield admin.form_route(MOVE_PATH, request_export)
+    yield admin.form_route(f"{MOVE_PATH}/close", close_tenant)

@@ -1,0 +1,98 @@
+"""Cart API: estimate a cart, check out, and track orders by access token.
+
+Cookies and sessions are ignored, so API clients always order as guests. Cross-origin pages may request an estimate but
+cannot check out, which would let them place orders for unsuspecting visitors.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import msgspec
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.core.post_commit import PostCommit
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.sales.cart import checkout as cart_checkout
+from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.schemas import BuyerOrderSchema, CartEstimateRequest, CheckoutRequest, OrderEventRequest
+from coopnode.storage import Transaction
+from coopnode.web.api import catalog, endpoints
+from coopnode.web.api.routing import bind_operation, parse_json_body
+from coopnode.web.api.shopping import no_store_json_response, parse_location
+from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
+    """Return the cart API routes."""
+
+    async def estimate_cart(request: web.Request) -> web.Response:
+        """Return the estimated cost of a cart."""
+        body = await parse_json_body(request, CartEstimateRequest)
+        catalog.require_coop(node)
+        items = [CartItem(bytes.fromhex(item.member), item.sku, item.packs) for item in body.items]
+        shipping_methods = {bytes.fromhex(member): shipping_method for member, shipping_method in body.ways.items()}
+        cart, location = (
+            ShoppingCart(country=body.country, consolidate=body.together).add_items(items, shipping_methods),
+            parse_location(body.near),
+        )
+
+        def build(tx: Transaction) -> Json:
+            return checkout.estimate_cart(tx, CatalogReader(tx, node.context, cache), cart, location)
+
+        return no_store_json_response(await node.read(build))
+
+    async def place_orders(request: web.Request) -> web.Response:
+        """Check out as a guest."""
+        body = await parse_json_body(request, CheckoutRequest)
+        catalog.require_coop(node)
+        access_token = body.link or cart_checkout.generate_access_token(node.context.env)
+        customer = {name: value for name, value in msgspec.structs.asdict(body.person).items() if value}
+        destination = build_destination(body.country, parse_location(body.near))
+        await checkout.place_orders(
+            request, access_token, [to_seller_order(order) for order in body.orders], customer, destination
+        )
+        return await respond_with_orders(access_token)
+
+    async def get_orders(request: web.Request) -> web.Response:
+        """Return the status of a checkout's orders."""
+        return await respond_with_orders(request.match_info["link"])
+
+    async def post_order_event(request: web.Request) -> web.Response:
+        """Add an event to one of the orders."""
+        access_token, body = request.match_info["link"], await parse_json_body(request, OrderEventRequest)
+
+        def add_event(tx: Transaction) -> tuple[None, PostCommit]:
+            return cart_checkout.submit_buyer_event(
+                tx, node.context, access_token, body.order, OrderEventKind(body.step), body.said, guests_only=True
+            )
+
+        await node.run_action(add_event)
+        return await respond_with_orders(access_token)
+
+    async def respond_with_orders(access_token: str) -> web.Response:
+        catalog.require_coop(node)
+
+        def build(tx: Transaction) -> list[Json]:
+            return cart_checkout.serialize_checkout_orders(
+                tx, node.context, CatalogReader(tx, node.context, cache), access_token, guests_only=True
+            )
+
+        orders = [_to_api_order(order) for order in await node.read(build)]
+        return no_store_json_response(
+            {"link": access_token, "page": f"{catalog.get_site_url(node)}/order/{access_token}", "orders": orders}
+        )
+
+    yield from bind_operation(endpoints.CART_ESTIMATE, estimate_cart)
+    yield from bind_operation(endpoints.CHECKOUT, place_orders)
+    yield from bind_operation(endpoints.CHECKOUT_ORDERS, get_orders)
+    yield from bind_operation(endpoints.ORDER_EVENT, post_order_event)
+
+
+def _to_api_order(order: Json) -> Any:
+    """Reduce an order to the fields in the API schema; the web pages use more."""
+    return msgspec.to_builtins(msgspec.convert({**order, "total": order["sum"]["total"]}, BuyerOrderSchema))

@@ -1,0 +1,355 @@
+"""Read-only JSON API for listings, members and node status.
+
+All data is public, so there is no authentication, CORS is open and the Host header is not checked (DNS rebinding gains
+nothing). Each response is built from one database snapshot, which its ETag identifies.
+"""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from collections.abc import Callable, Iterator
+
+from aiohttp import ETag, web
+
+import coopnode
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.schemas import ListingDetailRequest, ListingProofRequest, ListingSearchRequest
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.common.schemas import (
+    MAX_LIMIT,
+    MAX_OFFSET,
+    MAX_QUERY_CHARS,
+    MAX_ROW_OFFSET,
+    MAX_ROWS,
+    Json,
+    PaginationRequest,
+    to_json,
+)
+from coopnode.core.membership import CoopMembership
+from coopnode.core.rpc import parse_member_id
+from coopnode.goal_rooms import testimonials
+from coopnode.governance.views import GovernanceView
+from coopnode.node.runtime import NodeRuntime
+from coopnode.shopping import labels as shopping_labels
+from coopnode.shopping import rfqs as shopping_rfqs
+from coopnode.storage import Transaction
+from coopnode.web.api import endpoints, openapi
+from coopnode.web.api.routing import bind_operation, parse_query
+from coopnode.web.middleware import response_cache
+from coopnode.web.middleware.responses import matches_etag, prefers_type
+from coopnode.web.monitoring import peer_status
+from coopnode.web.rendering.templates import CACHEABLE_AGES_KEY
+from coopnode.web.services import listings
+from coopnode.web.services.proofs import ProofService
+from coopnode.web.shop import json_ld
+
+__all__ = ["MAX_LIMIT", "MAX_OFFSET", "MAX_ROWS", "MAX_ROW_OFFSET"]
+
+PayloadBuilder = Callable[[Transaction, CatalogReader], Json]
+JsonLdConverter = Callable[[Json], Json]
+"""Converts a payload to schema.org JSON-LD."""
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the catalog API routes."""
+    proofs = ProofService(node, cache)
+
+    async def search_listings(request: web.Request) -> web.Response:
+        """Search the co-op's catalog. Query parameters: `q`, `limit`, `offset`."""
+        params = parse_query(request, ListingSearchRequest)
+        search_args = params.q, params.limit, params.offset
+        forwarded = None if params.here else await listings.search_remote(node, cache, *search_args)
+        if forwarded is not None:
+            return uncached_response(request, forwarded)
+        return await respond(
+            request, lambda _, catalog: listings.search_local(node, catalog, *search_args), cacheable=True
+        )
+
+    async def get_listing(request: web.Request) -> web.Response:
+        """Return one listing of a member."""
+        member_id, sku = parse_listing_path(request)
+        params = parse_query(request, ListingDetailRequest)
+        forwarded = None if params.here else await listings.fetch_remote_listing(node, cache, member_id, sku)
+        extra: Json = {}
+        if params.proof:
+            require_coop(node)
+            extra["proof"] = b64encode(
+                await proofs.get_offer_proof(member_id, sku, allow_forwarding=not params.here)
+            ).decode()
+
+        def to_json_ld(value: Json) -> Json:
+            return json_ld.build_product([value], get_site_url(node))
+
+        if forwarded is not None:
+            return uncached_response(request, forwarded | extra, to_json_ld)
+        return await respond(
+            request,
+            lambda _, catalog: listings.get_local_listing(catalog, member_id, sku) | extra,
+            to_json_ld=to_json_ld,
+            cacheable=not params.proof,
+        )
+
+    async def search_with_proofs(request: web.Request) -> web.Response:
+        """Search and return the results with proofs. Query parameters: `q`, `limit`, `offset`."""
+        require_coop(node)
+        params = parse_query(request, ListingSearchRequest)
+        search_args = params.q, params.limit, params.offset
+        return msgpack_response(
+            await listings.search_with_proofs(node, cache, *search_args, allow_forwarding=not params.here)
+        )
+
+    async def get_listing_with_proof(request: web.Request) -> web.Response:
+        """Return a listing with its proof, or a proof of absence. Query parameters: `member`, `sku`."""
+        require_coop(node)
+        params = parse_query(request, ListingProofRequest)
+        member_id = parse_member_id(params.member)
+        return msgpack_response(
+            await listings.get_listing_bundle(node, cache, member_id, params.sku, allow_forwarding=not params.here)
+        )
+
+    async def list_members(request: web.Request) -> web.Response:
+        """Return the members and how much of each catalog is replicated here."""
+        membership = require_coop(node)
+        paging = parse_query(request, PaginationRequest)
+
+        def build(_: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "coop": membership.roster.name,
+                "coop_id": membership.coop_id.hex(),
+                "total": len(membership.roster.members),
+                "limit": paging.limit,
+                "offset": paging.offset,
+                "members": catalog.list_members(paging.limit, paging.offset),
+                "coverage": catalog.get_coverage(),
+            }
+
+        return await respond(request, build)
+
+    async def get_member(request: web.Request) -> web.Response:
+        """Return one member."""
+        member_id, membership = parse_member_id(request.match_info["member"]), require_coop(node)
+        if member_id not in membership.roster.members:
+            raise NotFoundError("There is no such member in this co-op, as far as is known here.")
+        return await respond(
+            request,
+            lambda tx, catalog: {
+                **catalog.get_member(member_id),
+                **testimonials.serialize_member_testimonials(tx, node.context, catalog, member_id),
+            },
+            to_json_ld=lambda value: json_ld.build_organization(value, get_site_url(node), coop=membership.roster.name),
+        )
+
+    async def list_rfqs(request: web.Request) -> web.Response:
+        """Return the members' requests for quotation."""
+        require_coop(node)
+        paging = parse_query(request, PaginationRequest)
+        return await respond(request, lambda tx, catalog: get_rfq_page(node, tx, catalog, paging.limit, paging.offset))
+
+    async def get_status(request: web.Request) -> web.Response:
+        """Return the node's identity and replication status."""
+        snapshot = peer_status.take_snapshot(node)
+        return await respond(
+            request,
+            lambda tx, catalog: {
+                **get_node_status(node, tx, catalog),
+                **peer_status.format_peer_status(snapshot, node, catalog),
+            },
+            etag_suffix=snapshot.etag_suffix,
+        )
+
+    async def get_openapi_document(_: web.Request) -> web.Response:
+        """Return the OpenAPI document."""
+        return web.Response(body=openapi.encode_openapi(coopnode.__version__), content_type="application/json")
+
+    async def respond(
+        request: web.Request,
+        build: PayloadBuilder,
+        *,
+        etag_suffix: str = "",
+        to_json_ld: JsonLdConverter | None = None,
+        cacheable: bool = False,
+    ) -> web.Response:
+        return await respond_from_snapshot(
+            node, cache, request, build, etag_suffix=etag_suffix, to_json_ld=to_json_ld, cacheable=cacheable
+        )
+
+    yield from bind_operation(endpoints.LISTINGS, search_listings)
+    yield from bind_operation(endpoints.LISTING, get_listing)
+    yield from bind_operation(endpoints.PROVED_LISTINGS, search_with_proofs)
+    yield from bind_operation(endpoints.PROVED_LISTING, get_listing_with_proof)
+    yield from bind_operation(endpoints.MEMBERS, list_members)
+    yield from bind_operation(endpoints.MEMBER, get_member)
+    yield from bind_operation(endpoints.RFQS, list_rfqs)
+    yield from bind_operation(endpoints.STATUS, get_status)
+    yield from bind_operation(endpoints.OPENAPI_DOCUMENT, get_openapi_document)
+
+
+async def respond_from_snapshot(
+    node: NodeRuntime,
+    cache: CatalogCache,
+    request: web.Request,
+    build: PayloadBuilder,
+    *,
+    varies_by_polls: bool = False,
+    etag_suffix: str = "",
+    to_json_ld: JsonLdConverter | None = None,
+    cacheable: bool = False,
+) -> web.Response:
+    """Respond with the payload that `build` reads from one snapshot, or 304 if the client's ETag matches.
+
+    With `varies_by_polls` the ETag also changes when a poll opens or closes, which causes no database write.
+    `to_json_ld` is applied for clients that prefer JSON-LD. Set `cacheable` if the payload depends only on the
+    database.
+    """
+    content_type = endpoints.JSON_LD if to_json_ld is not None and prefers_json_ld(request) else ""
+
+    def read_snapshot(tx: Transaction) -> tuple[str, str | None, str, list[int]]:
+        catalog = CatalogReader(tx, node.context, cache)
+        etag = f"{node.context.publisher.instance.hex()}.{catalog.version}.{node.indexer.searchable_seq}"
+        if etag_suffix:
+            etag = f"{etag}.{etag_suffix}"
+        if varies_by_polls:
+            etag = f"{etag}.{GovernanceView(tx, node.context, catalog).count_elapsed_deadlines()}"
+        if content_type:
+            etag = f"{etag}.linked"
+        if matches_etag(request, etag, allow_wildcard=False):
+            return etag, None, "", []
+        value = build(tx, catalog)
+        if matches_etag(request, etag):  # "*" matches only if the resource exists, which is now known
+            return etag, None, "", []
+        if to_json_ld is not None and content_type:
+            return etag, to_json(to_json_ld(value)), "", []
+        ages_s = response_cache.insert_age_placeholders(value) if cacheable else []
+        return etag, to_json(value), build_link_header(request, value), ages_s
+
+    etag, text, link_header, ages_s = await node.read(read_snapshot)
+    if text is None:
+        response = web.Response(status=304)
+    else:
+        response = web.Response(text=text, content_type=content_type or endpoints.JSON)
+        if to_json_ld is not None:
+            response.headers["Vary"] = "Accept"
+        if link_header:
+            response.headers["Link"] = link_header
+        if cacheable:
+            response[CACHEABLE_AGES_KEY] = ages_s
+    # Weak ETag: ages in the body keep changing while the tag stays the same.
+    response.etag = ETag(etag, is_weak=True)
+    response.headers["Cache-Control"] = "no-cache"
+    return response
+
+
+def prefers_json_ld(request: web.Request) -> bool:
+    """Return whether the client prefers schema.org JSON-LD."""
+    return prefers_type(request, endpoints.JSON_LD, endpoints.JSON)
+
+
+def build_link_header(request: web.Request, value: Json) -> str:
+    """Return the Link header (RFC 8288) for the next and previous page, or "" if there are none."""
+    url = request.rel_url
+    if value.get("cursor"):
+        return f'<?{url.update_query(cursor=value["cursor"]).raw_query_string}>; rel="next"'
+    if "offset" not in value:
+        return ""
+    limit, offset = value["limit"], value["offset"]
+    max_offset = MAX_OFFSET if "listings" in value else MAX_ROW_OFFSET
+    offsets = {}
+    if offset + limit < value["total"] and offset + limit <= max_offset:
+        offsets["next"] = offset + limit
+    if offset > 0:
+        offsets["prev"] = max(0, offset - limit)
+    # Relative URLs also work behind a proxy.
+    queries = {rel: url.update_query(offset=page_offset).raw_query_string for rel, page_offset in offsets.items()}
+    return ", ".join(f'<?{query}>; rel="{rel}"' for rel, query in queries.items())
+
+
+# Request and response helpers, shared with the web pages
+
+
+def parse_search_text(request: web.Request) -> str:
+    """Return the `q` parameter. Raises InvalidInputError if it is too long."""
+    text = request.query.get("q", "")
+    if len(text) > MAX_QUERY_CHARS:
+        raise InvalidInputError(f"A search has at most {MAX_QUERY_CHARS} characters, this one has {len(text)}.")
+    return text
+
+
+def parse_listing_path(request: web.Request) -> tuple[bytes, str]:
+    """Return the member ID and SKU from the URL.
+
+    The SKU is the rest of the path, including slashes. "." and ".." are special in a path, so an empty rest falls back
+    to the query: `?sku=..`.
+    """
+    return parse_member_id(request.match_info["member"]), request.match_info["sku"] or request.query.get("sku", "")
+
+
+def is_local_only(request: web.Request) -> bool:
+    """Return whether the client wants only local data. Nodes set this when they forward a query."""
+    return parse_int_param(request, "here", 0, 0, 1) == 1
+
+
+def uncached_response(request: web.Request, value: Json, to_json_ld: JsonLdConverter | None = None) -> web.Response:
+    """Respond with data forwarded from another node, which no local ETag describes."""
+    headers = {"Cache-Control": "no-store"}
+    if to_json_ld is not None and prefers_json_ld(request):
+        return web.Response(text=to_json(to_json_ld(value)), content_type=endpoints.JSON_LD, headers=headers)
+    if link_header := build_link_header(request, value):
+        headers["Link"] = link_header
+    return web.Response(text=to_json(value), content_type="application/json", headers=headers)
+
+
+def msgpack_response(body: bytes) -> web.Response:
+    """Respond with a bundle of records and proofs."""
+    return web.Response(body=body, content_type="application/msgpack", headers={"Cache-Control": "no-cache"})
+
+
+def get_site_url(node: NodeRuntime) -> str:
+    """Return the site's public base URL without a trailing slash."""
+    return node.context.config.public_url.rstrip("/") or node.url
+
+
+def get_rfq_page(
+    node: NodeRuntime, tx: Transaction, catalog: CatalogReader, limit: int, offset: int, *, help_last: bool = False
+) -> Json:
+    """Return one page of requests for quotation. With `help_last`, requests for help and offers of help sort last."""
+    rfqs, now_ms = shopping_rfqs.list_rfqs(tx, node.context, catalog), node.context.env.now_ms()
+    if help_last:
+        rfqs.sort(key=lambda rfq: ("", shopping_rfqs.HELP_REQUEST, shopping_rfqs.HELP_OFFER).index(rfq.kind))
+    items = [shopping_labels.serialize_rfq(rfq, now_ms) for rfq in rfqs[offset : offset + limit]]
+    return {"total": len(rfqs), "limit": limit, "offset": offset, "wanted": items}
+
+
+def require_coop(node: NodeRuntime) -> CoopMembership:
+    """Return the node's membership. Raises NodeError if it has not joined a co-op."""
+    membership = node.context.membership
+    if membership is None:
+        raise NodeError("This node belongs to no co-op yet.", problem="no_coop")
+    return membership
+
+
+def get_node_status(node: NodeRuntime, tx: Transaction, catalog: CatalogReader) -> Json:
+    """Return the node's public status."""
+    membership = node.context.membership
+    return {
+        "version": coopnode.__version__,
+        "name": node.context.config.name,
+        "member": node.context.member_id.hex(),
+        "is_member": node.context.is_member,
+        "coop": None if membership is None else membership.roster.name,
+        "coop_id": None if membership is None else membership.coop_id.hex(),
+        "page": None if membership is None else membership.roster.slot,
+        "frontier": tx.gossip_items.get_frontier().hex(),
+        "replica": node.context.scope.replica.value,
+        "coverage": catalog.get_coverage(),
+        "searchable": node.indexer.searchable_seq >= catalog.version.change_seq,
+    }
+
+
+def parse_int_param(request: web.Request, name: str, default: int, minimum: int, maximum: int) -> int:
+    """Return an integer query parameter. Raises InvalidInputError if it is out of range."""
+    text = request.query.get(name)
+    if text is None:
+        return default
+    if not (text.isascii() and text.isdigit() and len(text) < 12 and minimum <= int(text) <= maximum):
+        raise InvalidInputError(f"'{name}' must be a whole number from {minimum} to {maximum}.")
+    return int(text)

@@ -1,0 +1,162 @@
+"""Public read-only governance API: proposals, minutes, policies, tellers and state proofs.
+
+Clients are anonymous, so data that concerns only the node's operator is left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from aiohttp import ETag, web
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.schemas import ListingLookupRequest
+from coopnode.common.errors import NotFoundError
+from coopnode.common.schemas import Json, PaginationRequest
+from coopnode.core.rpc import parse_member_id
+from coopnode.governance import calendar
+from coopnode.governance.public_views import GovernanceViews
+from coopnode.governance.schemas import MinutesRequest
+from coopnode.governance.views import GovernanceView
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.governance.charter import DEFAULT_RULES
+from coopnode.storage import Transaction
+from coopnode.web.api import endpoints
+from coopnode.web.api.catalog import msgpack_response, parse_listing_path, require_coop, respond_from_snapshot
+from coopnode.web.api.routing import bind_operation, parse_query
+from coopnode.web.middleware.responses import matches_etag
+from coopnode.web.services.proofs import ProofService
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the governance API routes."""
+    proofs = ProofService(node, cache)
+
+    async def respond(request: web.Request, build: Callable[[GovernanceViews], Json]) -> web.Response:
+        """Respond with the payload that `build` reads from the governance views."""
+        require_coop(node)
+        return await respond_from_snapshot(
+            node,
+            cache,
+            request,
+            lambda tx, catalog: build(GovernanceViews(tx, node.context, catalog)),
+            varies_by_polls=True,
+        )
+
+    async def list_proposals(request: web.Request) -> web.Response:
+        """Return proposals with their tallies, open ones first, then newest first."""
+        paging = parse_query(request, PaginationRequest)
+        return await respond(request, lambda views: views.list_proposals(paging.limit, paging.offset))
+
+    async def get_proposal(request: web.Request) -> web.Response:
+        """Return a proposal with its text, rule, ballots, comments and entries in the minutes."""
+        requested_id = parse_proposal_id(request.match_info["id"])
+        return await respond(request, lambda views: views.get_proposal(requested_id))
+
+    async def get_minutes(request: web.Request) -> web.Response:
+        """Return the minutes, newest block first."""
+        params = parse_query(request, MinutesRequest)
+        return await respond(request, lambda views: views.list_minutes(params.limit, params.offset))
+
+    async def get_block(request: web.Request) -> web.Response:
+        """Return one block of the minutes."""
+        slot = request.match_info["page"]
+        return await respond(request, lambda views: views.get_block(slot))
+
+    async def list_policies(request: web.Request) -> web.Response:
+        """Return all policy parameters."""
+        return await respond(request, lambda views: {"policy": views.governance.list_policy()})
+
+    async def get_policy(request: web.Request) -> web.Response:
+        """Return one policy parameter with its history."""
+        name = request.match_info["name"]
+        return await respond(request, lambda views: views.get_policy(name))
+
+    async def get_charter(request: web.Request) -> web.Response:
+        """Return the voting rule for each class of decision."""
+        return await respond(request, lambda views: {"charter": views.governance.list_charter_rules()})
+
+    async def get_roster(request: web.Request) -> web.Response:
+        """Return the members and their membership status."""
+        paging = parse_query(request, PaginationRequest)
+        return await respond(request, lambda views: views.list_members(paging.limit, paging.offset))
+
+    async def get_tellers(request: web.Request) -> web.Response:
+        """Return the tellers and office holders."""
+        return await respond(request, lambda views: views.governance.get_tellers())
+
+    async def get_calendar(_: web.Request) -> web.Response:
+        """Return an iCalendar feed of the dates on which polls open, close and are due for review."""
+        membership = require_coop(node)
+
+        def build(tx: Transaction) -> str:
+            polls = GovernanceView(tx, node.context, CatalogReader(tx, node.context, cache)).list_polls()
+            return calendar.render_feed(membership.roster.name, polls, node.context.env.now_ms())
+
+        body = (await node.read(build)).encode()
+        headers = {"Content-Type": calendar.MEDIA_TYPE, "Cache-Control": "no-cache"}
+        return web.Response(body=body, headers=headers)
+
+    async def get_state_proof(request: web.Request) -> web.Response:
+        """Return one entry of the co-op state with a proof that can be verified from the co-op ID alone."""
+        key = build_state_key(request.match_info["kind"], request.match_info["name"])
+        require_coop(node)
+        membership = await proofs.get_committed_membership()
+        etag = ETag(f"{membership.coop_id.hex()[:16]}.{membership.roster.slot}", is_weak=True)
+        response = (
+            web.Response(status=304)
+            if matches_etag(request, etag.value)
+            else msgpack_response(await proofs.get_state_proof(membership, key))
+        )
+        response.etag = etag
+        response.headers["Cache-Control"] = "no-cache"
+        return response
+
+    async def get_offer_proof(request: web.Request) -> web.Response:
+        """Return a listing with proofs for it and its seller, as used by the verification page."""
+        member_id, sku = parse_listing_path(request)
+        allow_forwarding = not parse_query(request, ListingLookupRequest).here
+        require_coop(node)
+        return msgpack_response(await proofs.get_offer_proof(member_id, sku, allow_forwarding=allow_forwarding))
+
+    async def get_testimonial_proof(request: web.Request) -> web.Response:
+        """Return a buyer's signed testimonial about a member, with its proof."""
+        member_id = parse_member_id(request.match_info["member"])
+        require_coop(node)
+        return msgpack_response(await proofs.get_testimonial_proof(member_id, request.match_info["key"]))
+
+    yield from bind_operation(endpoints.PROPOSALS, list_proposals)
+    yield from bind_operation(endpoints.PROPOSAL, get_proposal)
+    yield from bind_operation(endpoints.MINUTES, get_minutes)
+    yield from bind_operation(endpoints.MINUTES_BLOCK, get_block)
+    yield from bind_operation(endpoints.POLICY, list_policies)
+    yield from bind_operation(endpoints.POLICY_PARAMETER, get_policy)
+    yield from bind_operation(endpoints.CHARTER, get_charter)
+    yield from bind_operation(endpoints.ROSTER, get_roster)
+    yield from bind_operation(endpoints.TELLERS, get_tellers)
+    yield from bind_operation(endpoints.VOTE_CALENDAR, get_calendar)
+    yield from bind_operation(endpoints.STATE_PROOF, get_state_proof)
+    yield from bind_operation(endpoints.LISTING_PROOF, get_offer_proof)
+    yield from bind_operation(endpoints.TESTIMONIAL_PROOF, get_testimonial_proof)
+
+
+# URL parsing, shared with the web pages
+
+
+def parse_proposal_id(text: str) -> bytes:
+    """Parse a full proposal ID. Raises NotFoundError if it is malformed."""
+    if len(text) != 64 or not set(text.lower()) <= set("0123456789abcdef"):
+        raise NotFoundError("A proposal's id has 64 hex digits.")
+    return bytes.fromhex(text)
+
+
+def build_state_key(kind: str, name: str) -> bytes:
+    """Return the key of an entry in the co-op state. Raises NotFoundError."""
+    prefix = kind.encode() + b"/"
+    if kind == "member":
+        return prefix + parse_member_id(name)
+    if kind == "outcome":
+        return prefix + parse_proposal_id(name)
+    if kind in ("policy", "office") or (kind == "charter" and name in DEFAULT_RULES):
+        return prefix + name.encode()
+    raise NotFoundError("What can be proved: member, policy, charter, office and outcome.")

@@ -1,0 +1,158 @@
+"""Generate the OpenAPI 3.1 document from the endpoint definitions and their types.
+
+Shared headers and error responses are defined once under `components` and referenced by each operation.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import Any
+
+import msgspec
+
+from coopnode.common.schemas import ApiResponse, Count, Json, get_query_schemas
+from coopnode.web.api.endpoints import ENDPOINTS, JSON_LD, PATH_PARAMS, ApiEndpoint, list_response_types
+
+OPENAPI_VERSION = "3.1.0"
+PROBLEM_MEDIA_TYPE = "application/problem+json"
+_SCHEMA_REF = "#/components/schemas/{name}"
+PROBLEM_DESCRIPTIONS = {
+    400: "The question cannot be used; the sentence says why.",
+    404: "There is nothing here, as far as is known.",
+    406: "The header Accept allows none of the types that this address answers with.",
+    409: "This node belongs to no co-op yet.",
+    413: "More was sent than is taken.",
+    414: "The address is too long.",
+    415: "What was sent has a type that is not taken.",
+    429: "This caller has asked too much; the header Retry-After says when to come back.",
+    500: "The node made a mistake.",
+    503: "What is asked for cannot be reached now.",
+}
+
+
+class ProblemDetails(ApiResponse, frozen=True, kw_only=True):
+    """An error response (RFC 9457)."""
+
+    type: str
+    title: str
+    status: int
+    detail: str
+
+
+@cache
+def encode_openapi(version: str) -> bytes:
+    """Return the OpenAPI document for a software version as JSON."""
+    return msgspec.json.encode(build_openapi(version))
+
+
+def build_openapi(version: str) -> Json:
+    """Build the OpenAPI document."""
+    body_types = [endpoint.body_type for endpoint in ENDPOINTS if endpoint.body_type is not None]
+    types: list[type[msgspec.Struct]] = [*list_response_types(), *body_types, ProblemDetails]
+    references, schemas = msgspec.json.schema_components(types, ref_template=_SCHEMA_REF)
+    schema_refs = dict(zip(types, references, strict=True))
+    paths: Json = {}
+    for endpoint in ENDPOINTS:
+        paths.setdefault(endpoint.openapi_path, {})["post" if endpoint.request_media_types else "get"] = (
+            _build_operation(endpoint, schema_refs)
+        )
+    return {
+        "openapi": OPENAPI_VERSION,
+        "info": {
+            "title": "A node of a sales co-operative",
+            "version": version,
+            "description": "What the members sell and what they decide, for everybody to read. No key, no account.",
+            "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"},
+        },
+        "servers": [{"url": "/"}],
+        "paths": paths,
+        "components": {
+            "schemas": schemas,
+            "parameters": {
+                "IfNoneMatch": _build_header_param("If-None-Match", "Tag of an answer that the caller has.")
+            },
+            "headers": {
+                "ETag": _build_response_header("Names the answer: send it back as If-None-Match."),
+                "Link": _build_response_header("Addresses of the next and the previous part of a list (RFC 8288)."),
+                "RetryAfter": _build_response_header("Seconds until the caller may ask again.", Count),
+            },
+            "responses": {
+                f"Problem{status}": _build_problem_response(status, schema_refs[ProblemDetails])
+                for status in PROBLEM_DESCRIPTIONS
+            },
+        },
+    }
+
+
+def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.Struct], Json]) -> Json:
+    spec: Json = {
+        "operationId": endpoint.name,
+        "summary": endpoint.summary,
+        "tags": [endpoint.openapi_path.split("/")[1]],
+    }
+    path_params = [
+        {"name": name, "in": "path", "required": True, "schema": _build_schema(PATH_PARAMS[name])}
+        for name in endpoint.path_params
+    ]
+    spec["parameters"] = [*path_params, *_build_query_params(endpoint)]
+    problems = [400, 406, 414, 429, 500, 503]
+    problems += (
+        [404] * endpoint.can_return_404
+        + [409] * endpoint.requires_coop
+        + [413, 415] * bool(endpoint.request_media_types)
+    )
+    error_responses = {str(status): {"$ref": f"#/components/responses/Problem{status}"} for status in sorted(problems)}
+    if endpoint.request_media_types:
+        body = {} if endpoint.body_type is None else {"schema": schema_refs[endpoint.body_type]}
+        spec["requestBody"] = {"required": True, "content": dict.fromkeys(endpoint.request_media_types, body)}
+        success: Json = {"202": {"description": "Taken: an official page will say what follows."}}
+        if endpoint.response_type is not None:
+            success = {
+                "200": {
+                    "description": "The answer.",
+                    "content": {endpoint.media_type: {"schema": schema_refs[endpoint.response_type]}},
+                }
+            }
+        spec["responses"] = success | error_responses
+        return spec
+    spec["parameters"].append({"$ref": "#/components/parameters/IfNoneMatch"})
+    content = {} if endpoint.response_type is None else {"schema": schema_refs[endpoint.response_type]}
+    headers = {"ETag": {"$ref": "#/components/headers/ETag"}}
+    if endpoint.response_type is not None and "offset" in endpoint.response_type.__struct_fields__:
+        headers["Link"] = {"$ref": "#/components/headers/Link"}
+    ok_response: Json = {"description": "The answer.", "headers": headers, "content": {endpoint.media_type: content}}
+    if endpoint.has_json_ld:
+        ok_response["content"][JSON_LD] = {}
+    spec["responses"] = {
+        "200": ok_response,
+        "304": {"description": "Nothing has changed since the tag."},
+    } | error_responses
+    return spec
+
+
+def _build_query_params(endpoint: ApiEndpoint[Any]) -> list[Json]:
+    """Describe an endpoint's query parameters."""
+    required = {field.name for field in msgspec.structs.fields(endpoint.query_type) if field.required}
+    return [
+        {"name": name, "in": "query", "required": name in required, "schema": field}
+        for name, field in get_query_schemas(endpoint.query_type).items()
+    ]
+
+
+def _build_problem_response(status: int, schema: Json) -> Json:
+    spec: Json = {"description": PROBLEM_DESCRIPTIONS[status], "content": {PROBLEM_MEDIA_TYPE: {"schema": schema}}}
+    if status == 429:
+        spec["headers"] = {"Retry-After": {"$ref": "#/components/headers/RetryAfter"}}
+    return spec
+
+
+def _build_header_param(name: str, description: str) -> Json:
+    return {"name": name, "in": "header", "required": False, "schema": {"type": "string"}, "description": description}
+
+
+def _build_response_header(description: str, kind: Any = str) -> Json:
+    return {"description": description, "schema": _build_schema(kind)}
+
+
+def _build_schema(kind: Any) -> Json:
+    return msgspec.json.schema(kind)

@@ -1,0 +1,106 @@
+"""Public co-op files over plain HTTP, and the endpoint for membership applications.
+
+The charter, blocks and identities are public because they are needed to verify everything else.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from aiohttp import web
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.core.ingest.pipeline import IngestStatus
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.request_handlers import handle_request
+from coopnode.protocol import validation
+from coopnode.protocol.encoding import decode, encode
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import statements
+from coopnode.protocol.limits import MAX_ITEMS, MAX_RESPONSE_BYTES, MAX_STATEMENT_BYTES
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.messages import BlocksRequest, BlocksResponse
+from coopnode.storage import Transaction
+from coopnode.web.api import endpoints
+from coopnode.web.api.endpoints import MSGPACK, BallotListRequest, BlockListRequest
+from coopnode.web.api.routing import bind_operation, parse_query
+
+_APPLICATION_SHAPE: tuple[tuple[str, validation.FieldValidator], ...] = (
+    ("invitation", validation.blob(65, MAX_STATEMENT_BYTES + 64)),
+    ("application", validation.blob(65, MAX_STATEMENT_BYTES + 64)),
+)
+MAX_BALLOT_RESPONSE_BYTES = MAX_RESPONSE_BYTES // 2
+"""Size limit for the ballots in one response."""
+
+
+def _read_ballots(tx: Transaction, poll_id: bytes, after: bytes) -> list[Any]:
+    """Return `[has_more, ballots]` for the voters after `after`, up to the response size limit."""
+    stored = tx.poll_archive.list_statements(poll_id, statements.BALLOT)
+    if not stored:
+        raise NotFoundError("No ballots of this poll are kept here.")
+    remaining = [ballot for ballot in stored if statements.decode_statement(ballot).member_id > after]
+    batch: list[bytes] = []
+    bytes_left = MAX_BALLOT_RESPONSE_BYTES
+    for data in remaining[:MAX_ITEMS]:
+        bytes_left -= len(data)
+        if bytes_left < 0:
+            break
+        batch.append(data)
+    return [len(batch) < len(remaining), batch]
+
+
+def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
+    """Return the peer bootstrap routes."""
+
+    async def get_genesis(request: web.Request) -> web.Response:
+        """Return the genesis bundle."""
+        bundle = await node.read(lambda tx: tx.blocks.get_genesis())
+        if bundle is None:
+            raise NotFoundError("This node belongs to no co-op yet.")
+        return web.Response(body=bundle, content_type=MSGPACK)
+
+    async def get_blocks(request: web.Request) -> web.Response:
+        """Return the finalized blocks after a slot, with the identity statements needed to verify them."""
+        reply = await node.read(handle_request, BlocksRequest(0, parse_query(request, BlockListRequest).after))
+        assert isinstance(reply, BlocksResponse)
+        return web.Response(body=encode([reply.has_more, reply.certificates, reply.identities]), content_type=MSGPACK)
+
+    async def get_ballots(request: web.Request) -> web.Response:
+        """Return the ballots counted in a poll, ordered by voter, for a recount."""
+        voter = bytes.fromhex(parse_query(request, BallotListRequest).after)
+        try:
+            poll_id = bytes.fromhex(request.match_info["poll"])
+        except ValueError as error:
+            raise NotFoundError("A poll's id is in hex digits.") from error
+        return web.Response(body=encode(await node.read(_read_ballots, poll_id, voter)), content_type=MSGPACK)
+
+    async def submit_application(request: web.Request) -> web.Response:
+        """Accept an application with its invitation. The member is admitted later, by a finalized block."""
+        # This content type triggers a CORS preflight, which fails, so web pages cannot post here.
+        if request.content_type not in endpoints.APPLICATIONS.request_media_types:
+            raise NodeError(f"An application is sent as {MSGPACK}.", status=415, problem="unsupported_type")
+        try:
+            body = decode(await request.read(), 2 * MAX_STATEMENT_BYTES + 256)
+            invitation, application = validation.check_row(body, _APPLICATION_SHAPE)
+        except ProtocolError as error:
+            raise InvalidInputError(
+                f"This is not an application: {error.detail}.", problem=error.reason.value
+            ) from error
+        invitation_result, application_result = await node.ingest_items(
+            [(ItemKind.STATEMENT, statement) for statement in (invitation, application)], None
+        )
+        if application_result.status in (IngestStatus.REJECTED, IngestStatus.DEFERRED):
+            if application_result.status is IngestStatus.DEFERRED and invitation_result.reason is not None:
+                raise NodeError(invitation_result.detail, problem=RejectionReason.INVITATION_VOID.value)
+            raise NodeError(
+                application_result.detail,
+                problem="" if application_result.reason is None else application_result.reason.value,
+            )
+        return web.Response(status=202)
+
+    return [
+        *bind_operation(endpoints.GENESIS, get_genesis),
+        *bind_operation(endpoints.BLOCKS, get_blocks),
+        *bind_operation(endpoints.BALLOTS, get_ballots),
+        *bind_operation(endpoints.APPLICATIONS, submit_application),
+    ]

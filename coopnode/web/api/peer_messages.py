@@ -1,0 +1,105 @@
+"""HTTP endpoints for delivering encrypted messages and polling for relayed ones.
+
+No login is needed because each envelope is signed. The response is sent after the transaction commits, so a crash
+cannot undo an acknowledged message.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core.post_commit import PostCommit
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.messaging import relay
+from coopnode.p2p.messaging.transport import wait_for_event
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import MAX_PACKET_BATCH_BYTES
+from coopnode.protocol.messaging import envelopes as messaging_envelopes
+from coopnode.protocol.messaging.envelopes import FETCH, STORED, MessagePacket
+from coopnode.storage import Transaction
+from coopnode.web.api import endpoints
+from coopnode.web.api.catalog import require_coop
+from coopnode.web.api.endpoints import MSGPACK, RelayPollRequest
+from coopnode.web.api.routing import Handler, bind_operation, parse_query
+
+
+def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
+    """Return the peer messaging routes."""
+    pollers: defaultdict[bytes, set[asyncio.Event]] = defaultdict(set)
+    """Pending long polls by member, woken when a message arrives for them."""
+
+    async def receive_envelopes(request: web.Request) -> web.Response:
+        """Accept envelopes and return a verdict for each."""
+        envelopes = messaging_envelopes.decode_packet_batch(await _read_body(request))
+        verdicts = await node.delivery_loop.receive(envelopes)
+        for data, (verdict, _) in zip(envelopes, verdicts, strict=True):
+            if verdict == STORED:
+                for arrived in pollers.get(messaging_envelopes.decode_packet(data).recipient_id, ()):
+                    arrived.set()
+        return web.Response(body=messaging_envelopes.encode_delivery_results(verdicts), content_type=MSGPACK)
+
+    async def poll_envelopes(request: web.Request) -> web.Response:
+        """Return the envelopes stored for a member. With `wait`, long-poll until there are some."""
+        wait_s, envelope = (
+            parse_query(request, RelayPollRequest).wait,
+            messaging_envelopes.decode_packet(await _read_body(request)),
+        )
+        arrived = asyncio.Event()
+        pollers[envelope.member_id].add(arrived)  # register before the first check so that no arrival is missed
+        node.recent_changes.close_callbacks.add(arrived.set)  # otherwise shutdown would wait for this poll
+        try:
+            stored = await node.run_action(lambda tx: (_answer_poll(node, tx, envelope), PostCommit()))
+            if not stored and wait_s and not node.recent_changes.is_closed:
+                await wait_for_event(arrived, wait_s)
+                stored = await node.run_action(lambda tx: (_answer_poll(node, tx, envelope), PostCommit()))
+        finally:
+            node.recent_changes.close_callbacks.discard(arrived.set)
+            pollers[envelope.member_id].discard(arrived)
+            if not pollers[envelope.member_id]:
+                del pollers[envelope.member_id]
+        return web.Response(body=messaging_envelopes.encode_packet_batch(stored), content_type=MSGPACK)
+
+    def with_checks(handler: Handler) -> Handler:
+        async def checked(request: web.Request) -> web.StreamResponse:
+            require_coop(node)
+            if request.content_type != MSGPACK:  # web pages cannot send this type without a CORS preflight
+                raise NodeError(f"Mail is sent as {MSGPACK}.", status=415, problem="unsupported_type")
+            try:
+                return await handler(request)
+            except ProtocolError as error:
+                raise InvalidInputError(f"This is no mail: {error.detail}.", problem=error.reason.value) from error
+
+        checked.__doc__ = handler.__doc__
+        return checked
+
+    yield from bind_operation(endpoints.MESSAGE_DELIVERY, with_checks(receive_envelopes))
+    yield from bind_operation(endpoints.RELAY_POLL, with_checks(poll_envelopes))
+
+
+async def _read_body(request: web.Request) -> bytes:
+    """Read the body, with a higher size limit than other endpoints."""
+    data = bytearray()
+    async for chunk in request.content.iter_any():
+        data += chunk
+        if len(data) > MAX_PACKET_BATCH_BYTES:
+            raise NodeError(
+                f"A request with mail has at most {MAX_PACKET_BATCH_BYTES} bytes.", status=413, problem="too_large"
+            )
+    return bytes(data)
+
+
+def _answer_poll(node: NodeRuntime, tx: Transaction, envelope: MessagePacket) -> list[bytes]:
+    """Authenticate a poll and return the envelopes stored for its sender. Raises ProtocolError."""
+    membership = require_coop(node)
+    identity = membership.get_identity(envelope.member_id)
+    if envelope.kind != FETCH or envelope.recipient_id != node.context.member_id:
+        raise ProtocolError(RejectionReason.NOT_FOR_US, "this is no call to this node")
+    if identity is None:
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the caller is not known here")
+    messaging_envelopes.verify_packet(envelope, membership.coop_id, identity)
+    return relay.handle_fetch_request(tx, node.context, envelope)

@@ -1,0 +1,214 @@
+"""Product search and offer comparison API.
+
+Ranking is done by the search service, with weights voted by the members. The index selects the offers and the catalog
+supplies their current data; offers deleted since indexing are omitted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cache
+
+from aiohttp import web
+
+from coopnode.catalog.models import OfferHit, ProductGrouping, ProductHit, SearchQuery, SearchResults, SearchSort
+from coopnode.catalog.product_schemas import OfferFilterRequest, ProductSearchRequest
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import NotFoundError
+from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
+from coopnode.common.units import BaseUnit
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
+from coopnode.web.api import endpoints
+from coopnode.web.api.catalog import (
+    build_link_header,
+    get_site_url,
+    msgpack_response,
+    require_coop,
+    respond_from_snapshot,
+    uncached_response,
+)
+from coopnode.web.api.routing import bind_operation, parse_query
+from coopnode.web.services import listings, remote_products
+from coopnode.web.shop import json_ld
+
+INVALID_PRODUCT_NUMBER = 2**64
+
+
+def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the product API routes."""
+
+    @cache
+    def get_search_service() -> SearchService:
+        return SearchService(node.indexer, node.context)
+
+    async def search_products(request: web.Request) -> web.Response:
+        """Search for products."""
+        params = parse_query(request, ProductSearchRequest)
+        query = to_search_query(params)
+        forwarded = await remote_products.search_remote_products(node, catalog_cache, params)
+        if forwarded is not None:
+            return uncached_response(request, forwarded)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            payload = format_results(catalog, get_search_service().search(tx, query))
+            return payload | {"passed_on": None, "note": listings.get_partial_replica_note(node, catalog)}
+
+        return await respond_from_snapshot(
+            node, catalog_cache, request, build, etag_suffix=_get_hourly_etag_suffix(node), cacheable=True
+        )
+
+    async def get_product(request: web.Request) -> web.Response:
+        """Return all offers of a product."""
+        params, number = parse_query(request, OfferFilterRequest), parse_product_number(request)
+        query = SearchQuery(**_get_offer_filters(params))
+        forwarded = (
+            await remote_products.fetch_remote_offers(node, catalog_cache, str(number), params)
+            if number < INVALID_PRODUCT_NUMBER
+            else None
+        )
+        if forwarded is not None:
+            return uncached_response(request, forwarded, to_json_ld)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            offers = get_search_service().find_offers(tx, number, query) if number < INVALID_PRODUCT_NUMBER else ()
+            rows = [row for offer in offers if (row := _format_offer(catalog, offer)) is not None]
+            if not rows:
+                raise NotFoundError("Nobody sells this now, as far as is known here.")
+            origin = {"passed_on": None, "note": listings.get_partial_replica_note(node, catalog)}
+            return {"number": str(number), "offers": rows, "coverage": catalog.get_coverage(), **origin}
+
+        return await respond_from_snapshot(
+            node,
+            catalog_cache,
+            request,
+            build,
+            etag_suffix=_get_hourly_etag_suffix(node),
+            to_json_ld=to_json_ld,
+            cacheable=True,
+        )
+
+    def to_json_ld(value: Json) -> Json:
+        return json_ld.build_product([offer["listing"] for offer in value["offers"]], get_site_url(node))
+
+    async def search_products_with_proofs(request: web.Request) -> web.Response:
+        """Search for products and return their first offers with proofs."""
+        require_coop(node)
+        query = to_search_query(parse_query(request, ProductSearchRequest))
+        cursor, body = await node.read(remote_products.build_products_bundle, get_search_service(), query)
+        response = msgpack_response(body)
+        if cursor:
+            response.headers["Link"] = build_link_header(request, {"cursor": cursor})
+        return response
+
+    async def get_product_with_proofs(request: web.Request) -> web.Response:
+        """Return a product's offers with proofs."""
+        require_coop(node)
+        query = SearchQuery(**_get_offer_filters(parse_query(request, OfferFilterRequest)))
+        return msgpack_response(
+            await node.read(
+                remote_products.build_offers_bundle, get_search_service(), parse_product_number(request), query
+            )
+        )
+
+    yield from bind_operation(endpoints.PROVED_PRODUCTS, search_products_with_proofs)
+    yield from bind_operation(endpoints.PROVED_PRODUCT, get_product_with_proofs)
+    yield from bind_operation(endpoints.PRODUCTS, search_products)
+    yield from bind_operation(endpoints.PRODUCT, get_product)
+
+
+def parse_product_number(request: web.Request) -> int:
+    """Return the product number from the URL, or `INVALID_PRODUCT_NUMBER` if it is malformed or too large."""
+    text = request.match_info["number"]
+    return (
+        min(int(text), INVALID_PRODUCT_NUMBER)
+        if text.isascii() and text.isdigit() and len(text) <= 20
+        else INVALID_PRODUCT_NUMBER
+    )
+
+
+def to_search_query(params: ProductSearchRequest) -> SearchQuery:
+    """Convert request parameters to a search query."""
+    return SearchQuery(
+        text=params.q,
+        category=tuple(params.category.split(CATEGORY_SEPARATOR)) if params.category else (),
+        brand=params.brand,
+        seller=bytes.fromhex(params.seller) if params.seller else None,
+        language=params.language,
+        currency=params.currency,
+        price_from=params.price_from,
+        price_to=params.price_to,
+        measure=BaseUnit(params.measure) if params.measure else None,
+        unit_price_from=params.unit_price_from,
+        unit_price_to=params.unit_price_to,
+        grouping=ProductGrouping(params.same),
+        limit=params.limit,
+        cursor=params.cursor,
+        facets=bool(params.facets),
+        explain=bool(params.explain),
+        **_get_offer_filters(params),
+    )
+
+
+def format_results(catalog: CatalogReader, results: SearchResults) -> Json:
+    """Return one page of results as an API payload."""
+    pairs = ((product, _format_offer(catalog, product.offer)) for product in results.products)
+    return {
+        "total": results.total,
+        "exact": results.is_exact,
+        "products": [
+            offer | _format_product(product, results.currency) for product, offer in pairs if offer is not None
+        ],
+        "facets": [
+            {
+                "name": facet.name,
+                "counts": [{"value": bucket.value, "count": bucket.count} for bucket in facet.counts],
+                "exact": facet.is_exact,
+            }
+            for facet in results.facets
+        ],
+        "cursor": results.cursor,
+        "loosened": results.is_partial_match,
+        "currency": results.currency,
+        "coverage": catalog.get_coverage(),
+    }
+
+
+def _get_offer_filters(params: OfferFilterRequest) -> Json:
+    """Return the search query fields that filter and sort offers."""
+    criteria = tuple(name.strip() for name in params.criteria.split(",") if name.strip())
+    return {
+        "near": remote_products.parse_buyer_location(params),
+        "criteria": criteria,
+        "in_stock": bool(params.in_stock),
+        "sort": SearchSort(params.sort),
+    }
+
+
+def _format_offer(catalog: CatalogReader, offer: OfferHit) -> Json | None:
+    listing = catalog.get_listing(offer.member_id, offer.sku)
+    return None if listing is None else {"listing": listing, "distance_m": offer.distance_m}
+
+
+def _format_product(product: ProductHit, currency: str) -> Json:
+    lowest = None
+    if product.min_price_minor is not None and currency:
+        text = format_minor(product.min_price_minor, currency)
+        lowest = {"minor": product.min_price_minor, "currency": currency, "text": text}
+    return {
+        "number": str(product.product_id),
+        "same_by": None if product.match_kind is None else product.match_kind.name.lower(),
+        "offers": product.offer_count,
+        "lowest": lowest,
+        "reasons": [
+            {"name": reason.name, "points": reason.points, "text": reason.text} for reason in product.score_components
+        ],
+    }
+
+
+def _get_hourly_etag_suffix(node: NodeRuntime) -> str:
+    """Return an ETag suffix that changes hourly, since ranking depends on age and a daily tie-break."""
+    return f"h{node.context.env.now_ms() // 3_600_000}"

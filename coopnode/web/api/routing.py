@@ -1,0 +1,93 @@
+"""Binds API operations to handlers and parses requests into typed structs.
+
+Parsing is strict: integers must be plain digits, and range errors state the bounds. The first of repeated parameters is
+used, and unknown parameters are ignored.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any, TypeVar
+
+import msgspec
+from aiohttp import web
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.schemas import ApiRequest, get_query_schemas
+from coopnode.web.api.endpoints import JSON, ApiEndpoint
+
+Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+RequestT = TypeVar("RequestT", bound=ApiRequest)
+GET_PREFLIGHT_HEADERS = {
+    "Access-Control-Allow-Methods": "GET, HEAD",
+    "Access-Control-Allow-Headers": "If-None-Match",
+    "Access-Control-Max-Age": "86400",
+}
+POST_PREFLIGHT_HEADERS = GET_PREFLIGHT_HEADERS | {
+    "Access-Control-Allow-Methods": "POST",
+    "Access-Control-Allow-Headers": "Content-Type",
+}
+"""For POST operations that change nothing, which any origin may call."""
+_MAX_SHOWN_PATTERN_CHARS = 70
+"""Longer patterns are not helpful in an error message."""
+_NUMBER = re.compile("-?[0-9]{1,18}")
+_ERROR_FIELD = re.compile(r"missing required field `(\w+)`|at `\$\.(\w+)")
+
+
+def bind_operation(operation: ApiEndpoint[Any], handler: Handler) -> Iterator[web.RouteDef]:
+    """Yield an operation's routes, including the CORS preflight for read-only operations."""
+    if operation.request_media_types:
+        yield web.post(operation.path, handler)
+        if operation.body_type is not None and not operation.is_mutating:
+            yield web.options(operation.path, _post_preflight)
+        return
+    yield web.get(operation.path, handler)
+    yield web.options(operation.path, _get_preflight)
+
+
+async def _post_preflight(_: web.Request) -> web.Response:
+    return web.Response(status=204, headers=POST_PREFLIGHT_HEADERS)
+
+
+async def _get_preflight(_: web.Request) -> web.Response:
+    return web.Response(status=204, headers=GET_PREFLIGHT_HEADERS)
+
+
+def parse_query(request: web.Request, request_type: type[RequestT]) -> RequestT:
+    """Parse the query string. Raises InvalidInputError naming the invalid parameter."""
+    fields, values = get_query_schemas(request_type), dict[str, object]()
+    for name, field in fields.items():
+        text = request.query.get(name)
+        if text is not None:
+            values[name] = int(text) if field.get("type") == "integer" and _NUMBER.fullmatch(text) else text
+    try:
+        return msgspec.convert(values, request_type)
+    except msgspec.ValidationError as error:
+        missing, invalid = _ERROR_FIELD.findall(str(error))[-1]
+        raise InvalidInputError(
+            f"'{missing}' is missing." if missing else _describe_constraint(invalid, fields[invalid])
+        ) from None
+
+
+async def parse_json_body(request: web.Request, request_type: type[RequestT]) -> RequestT:
+    """Parse a JSON body. Raises InvalidInputError, or NodeError for another content type."""
+    if request.content_type != JSON:
+        raise NodeError(f"This is sent as {JSON}.", status=415, problem="unsupported_type")
+    try:
+        return msgspec.json.decode(await request.read(), type=request_type)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise InvalidInputError(f"This question cannot be read: {error}.") from None
+
+
+def _describe_constraint(name: str, field: dict[str, Any]) -> str:
+    """Return an error message that states a field's valid values."""
+    if field.get("type") == "integer":
+        return f"'{name}' must be a whole number from {field['minimum']} to {field['maximum']}."
+    if "enum" in field:
+        return f"'{name}' must be one of: {', '.join(field['enum'])}."
+    if "pattern" in field and len(field["pattern"]) > _MAX_SHOWN_PATTERN_CHARS:
+        return f"'{name}' must be as the documentation says: {field['description']}"
+    if "pattern" in field:
+        return f"'{name}' must look like {field['pattern'].strip('^$')}."
+    return f"'{name}' has at most {field['maxLength']} characters."

@@ -1,0 +1,215 @@
+"""Streaming endpoints: NDJSON export of all listings, and server-sent change events.
+
+Only one catalog chunk is held in memory and there are no per-client queues, so a slow reader delays only itself. Both
+streams can be resumed, from the last line or event ID.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import zlib
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from hashlib import sha256
+
+import msgspec
+from aiohttp import hdrs, web
+
+from coopnode.catalog.change_feed import CatalogChangeEvent, CatalogChangeKind
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.schemas import ChangeStreamRequest, ListingExportRequest
+from coopnode.common.errors import NodeError
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import parse_member_id
+from coopnode.governance import minutes
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
+from coopnode.web.api import endpoints
+from coopnode.web.api.catalog import require_coop
+from coopnode.web.api.routing import bind_operation, parse_query
+from coopnode.web.middleware.rate_limit import get_client_key
+from coopnode.web.middleware.responses import RETRY_AFTER_S, accepts_gzip, require_acceptable
+
+log = logging.getLogger(__name__)
+_ENCODER = msgspec.json.Encoder()
+EXPORT_LIMITS, EVENT_STREAM_LIMITS = (4, 2), (500, 10)
+"""Concurrent streams, as (total, per client)."""
+HEARTBEAT_INTERVAL_S = 20.0
+"""Heartbeats keep proxies from closing idle streams."""
+
+
+class StreamLimiter:
+    """Limits concurrent streams, in total and per client."""
+
+    def __init__(self, max_total: int, max_per_client: int) -> None:
+        self._max_total, self._max_per_client = max_total, max_per_client
+        self._active: Counter[str | None] = Counter()
+
+    @contextmanager
+    def acquire(self, request: web.Request) -> Iterator[None]:
+        """Hold a stream slot. Raises NodeError if none is free."""
+        client = get_client_key(request)
+        if self._active.total() >= self._max_total or (
+            client is not None and self._active[client] >= self._max_per_client
+        ):
+            raise NodeError("Too many ask for this at once. Come back in a moment.", status=503, problem="busy")
+        self._active[client] += 1
+        try:
+            yield
+        finally:
+            self._active[client] -= 1
+            if not self._active[client]:
+                del self._active[client]
+
+
+@contextmanager
+def abort_on_error(request: web.Request) -> Iterator[None]:
+    """Abort the connection if streaming fails, so the client notices the truncation and can resume."""
+    try:
+        yield
+    except ConnectionError:
+        pass  # client disconnected
+    except Exception:  # the response has started, so problem details cannot be sent
+        log.exception("an answer was broken off: %s", request.path)
+        if request.transport is not None:
+            request.transport.abort()
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the streaming routes."""
+    export_limiter, event_limiter, read_lock = (
+        StreamLimiter(*EXPORT_LIMITS),
+        StreamLimiter(*EVENT_STREAM_LIMITS),
+        asyncio.Lock(),
+    )
+
+    async def export_listings(request: web.Request) -> web.StreamResponse:
+        """Stream all listings, one per line."""
+        require_acceptable(request, endpoints.NDJSON)
+        params = parse_query(request, ListingExportRequest)
+        last_member, _, sku = params.after.partition("/")
+        members = _get_remaining_members(node, params.member, last_member)
+        response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: endpoints.NDJSON, hdrs.CACHE_CONTROL: "no-store"})
+        response.headers[hdrs.VARY] = "Accept-Encoding"
+        compressor = zlib.compressobj(1, wbits=31) if accepts_gzip(request) else None
+        if compressor is not None:
+            response.headers[hdrs.CONTENT_ENCODING] = "gzip"
+
+        def read_chunk(tx: Transaction, member_id: bytes, cursor: bytes) -> tuple[bytes, bytes | None]:
+            listings, next_cursor = CatalogReader(tx, node.context, cache).list_listings_after(member_id, cursor)
+            lines = _ENCODER.encode_lines(listings)
+            return lines if compressor is None else compressor.compress(lines), next_cursor
+
+        with export_limiter.acquire(request):
+            await response.prepare(request)
+            if request.method == hdrs.METH_HEAD:
+                return response
+            with abort_on_error(request):
+                for member_id in members:
+                    cursor: bytes | None = sha256(sku.encode()).digest() if member_id.hex() == last_member else b""
+                    while cursor is not None:
+                        async with (
+                            read_lock
+                        ):  # one export at a time, at a 50% duty cycle, since buyers share the reader threads
+                            started_ms = node.context.env.monotonic_ms()
+                            lines, cursor = await node.read(read_chunk, member_id, cursor)
+                            await asyncio.sleep((node.context.env.monotonic_ms() - started_ms) / 1_000)
+                        await response.write(lines)
+                if compressor is not None:
+                    await response.write(compressor.flush())
+        return response
+
+    async def stream_changes(request: web.Request) -> web.StreamResponse:
+        """Stream changes as server-sent events."""
+        require_acceptable(request, endpoints.EVENT_STREAM)
+        last_event_id = request.headers.get("Last-Event-ID") or parse_query(request, ChangeStreamRequest).after
+        seq = _parse_event_id(node, last_event_id)
+        response = web.StreamResponse(
+            headers={hdrs.CONTENT_TYPE: endpoints.EVENT_STREAM, hdrs.CACHE_CONTROL: "no-store"}
+        )
+        with event_limiter.acquire(request):
+            await response.prepare(request)
+            if request.method == hdrs.METH_HEAD:
+                return response
+            with abort_on_error(request):
+                await response.write(f"id: {_format_event_id(node, seq)}\nretry: {RETRY_AFTER_S * 1000}\n\n".encode())
+                while not node.recent_changes.is_closed:
+                    changes = node.recent_changes.get_changes_after(seq)
+                    if changes is None:
+                        seq = node.recent_changes.last_number
+                        await response.write(_encode_event({"what": "missed"}, _format_event_id(node, seq)))
+                    for change in changes or ():
+                        await response.write(await _encode_change(node, change))
+                        seq = change.number
+                    if not changes:
+                        await node.recent_changes.wait(HEARTBEAT_INTERVAL_S)
+                        await response.write(b":\n\n")
+        return response
+
+    yield from bind_operation(endpoints.EXPORT, export_listings)
+    yield from bind_operation(endpoints.CHANGES, stream_changes)
+
+
+# Listing export
+
+
+def _get_remaining_members(node: NodeRuntime, only: str, last_member: str) -> list[bytes]:
+    """Return the members whose listings have not been exported yet."""
+    ids = sorted(require_coop(node).roster.current)
+    if only:
+        ids = [member_id for member_id in ids if member_id == parse_member_id(only)]
+    return [member_id for member_id in ids if member_id.hex() >= last_member]
+
+
+# Change events
+
+
+def _format_event_id(node: NodeRuntime, seq: int) -> str:
+    """Return an event ID. Sequence numbers restart with the node, so the ID includes its start time."""
+    return f"{node.recent_changes.run_id}.{seq}"
+
+
+def _parse_event_id(node: NodeRuntime, event_id: str) -> int:
+    """Return the sequence number to resume from: the latest if empty, or -1 if the ID is from another run."""
+    if not event_id:
+        return node.recent_changes.last_number
+    run_id, _, seq = event_id.rpartition(".")
+    is_current_run = run_id == node.recent_changes.run_id and seq.isascii() and seq.isdigit() and len(seq) < 16
+    return int(seq) if is_current_run else -1
+
+
+async def _encode_change(node: NodeRuntime, event: CatalogChangeEvent) -> bytes:
+    """Encode a change as events. Polls opened by a block precede it, and only the last event has the ID."""
+    if event.kind is not CatalogChangeKind.BLOCK:
+        payload: Json = {"what": event.kind.value, "member": event.member_id.hex()}
+        return _encode_event(
+            payload | {"sku": event.sku} if event.sku else payload, _format_event_id(node, event.number)
+        )
+
+    def read_opened_polls(tx: Transaction) -> list[Json]:
+        blocks = minutes.get_minutes_cache(node.context).get_blocks(tx, node.context)
+        polls = [
+            change.poll
+            for block in blocks
+            if block.slot == event.block_slot
+            for change in block.changes
+            if change.kind == "opened"
+        ]
+        return [
+            {"what": "vote", "proposal": poll.poll_id.hex(), "title": poll.proposal.fields["title"]}
+            for poll in polls
+            if poll
+        ]
+
+    votes = [_encode_event(vote) for vote in await node.read(read_opened_polls)]
+    return b"".join(
+        [*votes, _encode_event({"what": "page", "page": event.block_slot}, _format_event_id(node, event.number))]
+    )
+
+
+def _encode_event(payload: Json, event_id: str = "") -> bytes:
+    """Encode a server-sent event named after the kind of change."""
+    id_line = f"id: {event_id}\n" if event_id else ""
+    return f"{id_line}event: {payload['what']}\ndata: ".encode() + msgspec.json.encode(payload) + b"\n\n"

@@ -1,0 +1,206 @@
+"""The node's aiohttp application and process lifecycle.
+
+The routes here need no Host or cookie checks because they are public and read-only. The exception,
+`/coop/v1/applications`, requires signed MessagePack with a content type that neither forms nor cross-site scripts can
+send. The `/gossip/v1` WebSocket ignores Origin because its handshake requires a member's key.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import logging
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+import aiohttp
+from aiohttp import web
+from aiohttp.typedefs import Middleware
+
+from coopnode.catalog.queries import CatalogCache
+from coopnode.core import high_water_mark
+from coopnode.core.context import NodeContext
+from coopnode.node.hosting.supervisor import TenantSupervisor
+from coopnode.node.notifications.scheduler import run_notification_scheduler
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.limits import MAX_MESSAGE_BYTES
+from coopnode.protocol.p2p.session import SessionRole
+from coopnode.storage import StorageUnavailableError, disk_reserve
+from coopnode.web import verifier
+from coopnode.web.api import (
+    cart,
+    catalog,
+    goal_rooms,
+    governance,
+    peer_bootstrap,
+    peer_messages,
+    products,
+    storefronts,
+    streams,
+    webhooks,
+)
+from coopnode.web.api import shopping as shopping_api
+from coopnode.web.control_socket import ControlServer
+from coopnode.web.listener import PublicListener
+from coopnode.web.middleware import response_cache, responses
+from coopnode.web.middleware import tenant_proxy as middleware_tenant_proxy
+from coopnode.web.middleware.connection_limits import create_limited_runner
+from coopnode.web.middleware.fair_queue import (
+    create_fair_queue_middleware,
+    create_search_limit_middleware,
+    release_slot,
+    release_slot_on_prepare,
+)
+from coopnode.web.monitoring import health
+from coopnode.web.monitoring.metrics import MetricsCollector
+from coopnode.web.monitoring.readiness import READINESS_KEY, ReadinessChecker
+from coopnode.web.monitoring.request_metrics import RequestMetrics
+from coopnode.web.services import images
+from coopnode.web.services.checkout import CheckoutService
+from coopnode.web.services.shopping import ShoppingService
+from coopnode.web.shop import routes, sitemap
+from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S, ShutdownController, close_if_shutting_down, drain_connections
+from coopnode.web.workers.pool import WorkerPool
+
+log = logging.getLogger(__name__)
+SHOPPING_SERVICE_KEY = web.AppKey("errands", ShoppingService)
+METRICS_KEY = web.AppKey("pulse", MetricsCollector)
+Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+
+
+def create_app(
+    node: NodeRuntime, worker_pool: WorkerPool | None = None, supervisor: TenantSupervisor | None = None
+) -> web.Application:
+    """Create the public application: gossip, co-op files, API and pages.
+
+    `worker_pool` handles some of the requests. Tenants run by `supervisor` are served through this application too.
+    """
+    cache = CatalogCache()
+    shopping, checkout = ShoppingService(node, cache), CheckoutService(node, cache)
+    tenant_proxy = middleware_tenant_proxy.TenantProxy(node, supervisor)
+    request_metrics, readiness = RequestMetrics(), ReadinessChecker(node)
+    metrics = MetricsCollector(node, request_metrics, readiness)
+    middlewares: list[Middleware] = [
+        request_metrics.create_middleware(),
+        create_fair_queue_middleware(),
+        responses.locale_middleware,
+        responses.create_rate_limit_middleware(node),
+        responses.error_middleware,
+        responses.validate_request_middleware,
+        responses.negotiation_middleware,
+        tenant_proxy.create_subdomain_middleware(),
+        response_cache.create_cache_middleware(node, response_cache.ResponseCache()),
+        create_search_limit_middleware(node),
+    ]
+    if worker_pool is not None:
+        middlewares.append(worker_pool.create_middleware())
+        metrics.get_worker_count = lambda: worker_pool.ready_count
+    app = web.Application(client_max_size=responses.MAX_BODY_BYTES, middlewares=middlewares)
+    app.on_response_prepare.append(responses.add_security_headers)
+    app.on_response_prepare.append(release_slot_on_prepare)
+    app.on_response_prepare.append(close_if_shutting_down)
+    app.on_cleanup.append(shopping.close)
+    app.cleanup_ctx.append(request_metrics.lag_monitor_context)
+    app[SHOPPING_SERVICE_KEY], app[METRICS_KEY], app[READINESS_KEY] = shopping, metrics, readiness
+    app.router.add_get("/gossip/v1", _create_gossip_handler(node))
+    app.router.add_routes(peer_bootstrap.create_routes(node))
+    app.router.add_routes(webhooks.create_routes(node))
+    app.router.add_routes(list(peer_messages.create_routes(node)))
+    app.router.add_routes(list(catalog.create_routes(node, cache)))
+    app.router.add_routes(list(products.create_routes(node, cache)))
+    app.router.add_routes(list(shopping_api.create_routes(node, cache, shopping)))
+    app.router.add_routes(list(cart.create_routes(node, cache, checkout)))
+    app.router.add_routes(list(goal_rooms.create_routes(node, checkout)))
+    app.router.add_routes(list(storefronts.create_routes(node, cache)))
+    app.router.add_routes(list(streams.create_routes(node, cache)))
+    app.router.add_routes(list(governance.create_routes(node, cache)))
+    app.router.add_routes(list(sitemap.create_routes(node, cache)))
+    app.router.add_routes(list(images.create_routes(node, cache)))
+    app.router.add_routes(list(routes.create_routes(node, cache, shopping, checkout)))
+    app.router.add_routes(verifier.create_routes())
+    app.router.add_routes(list(health.create_routes(node, readiness, metrics)))
+    app.router.add_routes(tenant_proxy.create_routes())
+    return app
+
+
+def create_runner(
+    node: NodeRuntime,
+    worker_pool: WorkerPool | None = None,
+    supervisor: TenantSupervisor | None = None,
+    *,
+    shutdown_timeout_s: float = 2,
+) -> web.AppRunner:
+    """Create the runner for the public application. In-flight requests get `shutdown_timeout_s` to finish."""
+    return create_limited_runner(
+        create_app(node, worker_pool, supervisor), node.context.config, node.context.env, shutdown_timeout_s
+    )
+
+
+async def serve(
+    context: NodeContext, *, on_ready: Callable[[NodeRuntime], None] | None = None
+) -> PublicListener | None:
+    """Run a node until it is stopped. Raises NodeError if it cannot start.
+
+    Returns the still-open listener if the node should restart, otherwise None.
+    """
+    # Replication allocates millions of short-lived, acyclic lists and dicts. At the default threshold of 700 the
+    # garbage collector would keep scanning them for nothing.
+    gc.set_threshold(20_000, 20, 50)
+    node, shutdown = NodeRuntime(context), ShutdownController()
+    worker_pool, supervisor = WorkerPool(node), TenantSupervisor(context.data_dir, context.env)
+    runner = create_runner(node, worker_pool, supervisor, shutdown_timeout_s=SHUTDOWN_TIMEOUT_S)
+    await runner.setup()
+    listener = PublicListener(runner)
+    control = ControlServer(node, shutdown, runner.app[SHOPPING_SERVICE_KEY], supervisor, runner.app[METRICS_KEY])
+    background_tasks: list[asyncio.Task[None]] = []
+    try:
+        url = await listener.open_from_config(context)
+        await node.start(url)
+        worker_pool.start()
+        await control.start(context.data_dir)
+        supervisor.start(context.config.public_url or node.local_url, context.config.sellers_url)
+        background_tasks += (
+            asyncio.create_task(run_notification_scheduler(node), name="reminding"),
+            asyncio.create_task(disk_reserve.maintain_reserve(context.data_dir), name="spare"),
+        )
+        shutdown.install_signal_handlers()
+        if on_ready is not None:
+            on_ready(node)
+        await shutdown.wait(node)
+        if shutdown.is_stale:  # record this first so the next process knows even if shutdown is interrupted
+            high_water_mark.invalidate_mark(context.data_dir.high_water)
+    finally:
+        # Stop accepting connections, drain in-flight requests, and only then release the node's resources.
+        runner.app[READINESS_KEY].is_shutting_down = True
+        await listener.close(keep_sockets=shutdown.should_restart)
+        for task in background_tasks:
+            task.cancel()
+        await asyncio.gather(*background_tasks, return_exceptions=True)
+        await node.disconnect_peers()
+        await drain_connections(runner)
+        await runner.cleanup()
+        await supervisor.stop()
+        await control.stop(context.data_dir)
+        await worker_pool.stop()
+        await node.stop()
+    return listener if shutdown.should_restart else None
+
+
+def _create_gossip_handler(node: NodeRuntime) -> Handler:
+    async def handle_gossip(request: web.Request) -> web.StreamResponse:
+        """Accept a WebSocket connection from another member's node."""
+        node.context.require_membership()
+        socket = web.WebSocketResponse(max_msg_size=MAX_MESSAGE_BYTES + 1024, compress=False, timeout=2)
+        await socket.prepare(request)
+        try:
+            await node.gossiper.run_connection(
+                socket, SessionRole.LISTENER, None, on_admitted=partial(release_slot, request)
+            )
+        except (ConnectionError, aiohttp.ClientError, StorageUnavailableError) as error:
+            log.debug("a link broke: %s", error)
+        except Exception:
+            # The error middleware cannot handle this: the socket is already upgraded and cannot carry an HTTP response.
+            log.exception("a link failed")
+        return socket
+
+    return handle_gossip

@@ -1,0 +1,108 @@
+"""Per-client pacing of connections that arrive through a trusted proxy.
+
+Behind a proxy all clients share one listen backlog, and setting up a connection costs far more than peeking at its
+first bytes. So the backlog is drained by peeking at X-Forwarded-For, and a flooding client's connections wait here
+instead of ahead of others. No data is consumed, and connections whose client is unknown are never delayed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import re
+import socket
+from collections import OrderedDict
+from collections.abc import Callable
+from contextlib import suppress
+
+from coopnode.web.middleware.fair_queue import MAX_QUEUED_PER_CLIENT, PACING_INTERVAL_S, TOO_MANY_REQUESTS_TEXT
+from coopnode.web.middleware.rate_limit import (
+    MAX_TRACKED_CLIENTS,
+    Networks,
+    address_to_client_key,
+    is_trusted_proxy,
+    resolve_forwarded_for,
+)
+
+BURST_CONNECTIONS = 8
+"""Connections per client that are served without delay. A browser opens six at once."""
+MAX_DELAYED_CONNECTIONS = 256
+"""Total across all clients. Each holds a file descriptor."""
+PEEK_BYTES = 16_384
+_FORWARDED_FOR = re.compile(rb"\r\nx-forwarded-for:([^\r]*)", re.IGNORECASE)
+_TOO_MANY_REQUESTS = (
+    "HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRetry-After: 1\r\n"
+    f"Content-Type: text/plain\r\nContent-Length: {len(TOO_MANY_REQUESTS_TEXT)}\r\n\r\n{TOO_MANY_REQUESTS_TEXT}"
+).encode()
+
+
+class AcceptQueue:
+    """Delayed connections of one port. `protocol_factory` creates the protocol that serves them."""
+
+    def __init__(
+        self, protocol_factory: Callable[[], asyncio.Protocol], proxies: Networks, requests_per_minute: int
+    ) -> None:
+        self._protocol_factory = protocol_factory
+        self._proxies = proxies
+        self._pace_s = min(PACING_INTERVAL_S, 60 / requests_per_minute) if requests_per_minute else 0.0
+        self._due_s: OrderedDict[str, float] = OrderedDict()
+        """Scheduled time of each client's latest connection, on the event loop's clock."""
+        self._delayed: dict[socket.socket, asyncio.TimerHandle] = {}
+        self._handoff_tasks: set[asyncio.Task[None]] = set()
+
+    def intercept(self, connection: socket.socket, address: str) -> bool:
+        """Delay or reject a new connection if needed. Returns False if it can be served now."""
+        client = self._peek_client(connection, address) if self._pace_s else None
+        if client is None:
+            return False
+        loop = asyncio.get_running_loop()
+        now_s = loop.time()
+        due_s = max(self._due_s.get(client, -math.inf), now_s - BURST_CONNECTIONS * self._pace_s) + self._pace_s
+        if due_s > now_s + MAX_QUEUED_PER_CLIENT * self._pace_s or (
+            due_s > now_s and len(self._delayed) >= MAX_DELAYED_CONNECTIONS
+        ):
+            _reject(connection)
+            return True
+        self._due_s[client] = due_s
+        self._due_s.move_to_end(client)
+        if len(self._due_s) > MAX_TRACKED_CLIENTS:
+            self._due_s.popitem(last=False)
+        if due_s > now_s:
+            self._delayed[connection] = loop.call_at(due_s, self._release, connection)
+        return due_s > now_s
+
+    async def flush(self) -> None:
+        """Serve all delayed connections immediately, before shutdown."""
+        for connection in list(self._delayed):
+            self._release(connection)
+        await asyncio.gather(*self._handoff_tasks)
+
+    def _peek_client(self, connection: socket.socket, address: str) -> str | None:
+        """Return the client behind a proxy connection, or None if it is unknown or the headers are incomplete."""
+        if not is_trusted_proxy(address, self._proxies):
+            return None
+        try:
+            headers, end, _ = connection.recv(PEEK_BYTES, socket.MSG_PEEK | socket.MSG_DONTWAIT).partition(b"\r\n\r\n")
+        except OSError:
+            return None  # no data yet
+        forwarded_for = [line.decode("latin-1") for line in _FORWARDED_FOR.findall(headers)]
+        return address_to_client_key(resolve_forwarded_for(address, forwarded_for, self._proxies)) if end else None
+
+    def _release(self, connection: socket.socket) -> None:
+        self._delayed.pop(connection).cancel()
+        task = asyncio.create_task(self._hand_off(connection), name="entering")
+        self._handoff_tasks.add(task)
+        task.add_done_callback(self._handoff_tasks.discard)
+
+    async def _hand_off(self, connection: socket.socket) -> None:
+        try:
+            await asyncio.get_running_loop().connect_accepted_socket(self._protocol_factory, connection)
+        except OSError:
+            connection.close()
+
+
+def _reject(connection: socket.socket) -> None:
+    """Send a 429 and close. A proxy that gets no response would mark the node as down for everyone."""
+    with connection, suppress(OSError):
+        connection.recv(PEEK_BYTES, socket.MSG_DONTWAIT)  # closing with unread data would send a TCP reset
+        connection.send(_TOO_MANY_REQUESTS, socket.MSG_DONTWAIT)

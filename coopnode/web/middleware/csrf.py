@@ -1,0 +1,99 @@
+"""CSRF and DNS rebinding protection for authenticated requests.
+
+Each defense is a separate function so that a test can disable it and confirm that the attack succeeds. Public read-only
+routes need none of them.
+
+- Cross-site form submission: `check_origin`, and the SameSite=Strict cookie.
+- A form on another port of this host (the same site to a browser): `check_origin` and `check_csrf_token`.
+- DNS rebinding: `check_host`.
+- Session fixation: every login creates a new session token.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Mapping
+from urllib.parse import urlsplit
+
+from aiohttp import web
+
+from coopnode.common.errors import NodeError
+from coopnode.common.i18n import _
+from coopnode.web.middleware import sessions
+
+CSRF_FIELD = "form"
+LOCAL_HOSTNAMES = ("localhost",)
+
+
+def check_host(request: web.Request, public_url: str) -> None:
+    """Reject a Host header that is not an IP address, localhost or the host of `public_url`."""
+    hostname = _get_hostname(f"//{request.host}")
+    if is_ip_or_localhost(request) or hostname == _get_hostname(public_url):
+        return
+    url = f"{request.scheme}://{request.host}"
+    raise NodeError(
+        _(
+            "The member's pages do not open under the name '{name}'. If it is this node's own, say so in its settings: "
+            "public_url = {url}.",
+            name=hostname,
+            url=url,
+        ),
+        status=421,
+        problem="wrong_host",
+    )
+
+
+def is_ip_or_localhost(request: web.Request) -> bool:
+    """Return whether the Host header is an IP address or `localhost`, which DNS rebinding cannot produce."""
+    hostname = _get_hostname(f"//{request.host}")
+    return hostname in LOCAL_HOSTNAMES or _is_ip_address(hostname)
+
+
+def check_origin(request: web.Request, public_url: str) -> None:
+    """Reject requests from another site or port. Allows for a proxy that rewrites the Host header."""
+    site = request.headers.get("Sec-Fetch-Site", "same-origin")
+    origin = request.headers.get("Origin")
+    # Compare only host and port: behind a proxy the scheme differs from what the browser sees.
+    if site not in ("same-origin", "none") or (
+        origin is not None and urlsplit(origin).netloc not in (request.host, urlsplit(public_url).netloc or None)
+    ):
+        raise _csrf_error()
+
+
+def check_csrf_token(session_token: str, form: Mapping[str, object]) -> None:
+    """Reject a form whose CSRF token does not belong to this session."""
+    if not sessions.is_valid_csrf_token(session_token, str(form.get(CSRF_FIELD, ""))):
+        raise _csrf_error()
+
+
+def is_https(request: web.Request, public_url: str) -> bool:
+    """Return whether the browser uses HTTPS, in which case cookies are marked Secure."""
+    if not public_url.startswith("https://"):
+        return False
+    # Form posts carry an Origin header. Otherwise rely on the Host header or the presence of a proxy.
+    origin = request.headers.get("Origin") or f"https://{request.host}"
+    return urlsplit(origin).netloc == urlsplit(public_url).netloc or "X-Forwarded-For" in request.headers
+
+
+def _csrf_error() -> NodeError:
+    return NodeError(
+        "This did not come from a page of this node, or the page was old. Nothing was changed: go back, reload, "
+        "and try again.",
+        status=403,
+        problem="foreign_form",
+    )
+
+
+def _is_ip_address(name: str) -> bool:
+    try:
+        ipaddress.ip_address(name)
+    except ValueError:
+        return False
+    return True
+
+
+def _get_hostname(url: str) -> str:
+    try:
+        return urlsplit(url).hostname or ""
+    except ValueError:
+        return ""

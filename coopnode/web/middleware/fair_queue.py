@@ -1,0 +1,182 @@
+"""Per-client fair queuing, so that a burst of requests delays only the client that sent it.
+
+Each client has a few concurrent request slots. When many of its requests are queued they start a few milliseconds
+apart, since even rejections cost event loop time. Searches also pass a shared concurrency limiter with one queue per
+client. Nothing is rejected under light load.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import AsyncExitStack, ExitStack
+from dataclasses import dataclass
+
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Middleware
+
+from coopnode.common.errors import NodeError
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.request_limiter import MAX_CONCURRENT_REQUESTS, PeerRequestLimiter, QueueFullError
+from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.web.middleware.rate_limit import get_client_key
+from coopnode.web.middleware.responses import Handler
+
+SEARCH_ROUTES = frozenset(
+    (
+        *("/", "/product/{number}", "/api/v1/products", "/api/v1/products/{number}", "/api/v1/listings"),
+        *("/api/v1/proved/products", "/api/v1/proved/products/{number}", "/api/v1/proved/listings"),
+    )
+)
+"""Routes that run a search."""
+SLOTS_PER_CLIENT = 8
+"""Concurrent requests per client. A browser makes six."""
+SEARCH_SLOTS_PER_CLIENT = 1
+"""There are two reader threads, and one is always left for other clients."""
+MAX_QUEUED_PER_CLIENT = 200
+"""Only a flood through a proxy queues this many requests."""
+PACING_THRESHOLD = 32
+"""Pending requests per client above which pacing starts. A page with all its images stays below this."""
+PACING_INTERVAL_S = 0.005
+"""Allows more than any sustained rate limit, but only a fraction of the node's capacity."""
+TOO_MANY_REQUESTS_TEXT = "You have asked a lot in a short time. Wait a moment.\n"
+SLOT_KEY = web.RequestKey("lane", ExitStack)
+MAX_QUEUED_SEARCHES = 256
+"""Total across all clients. Beyond this, the longest queue is shed first."""
+MAX_LOCAL_SEARCHES, MAX_FORWARDED_SEARCHES = 2 * MAX_CONCURRENT_REQUESTS, 32
+"""Concurrent searches. The local limit is twice the read concurrency because responses also take time to write.
+
+The forwarded limit applies to partial replicas.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class SearchClient:
+    """A client of the search limiter. It has one request per connection, so it never needs backpressure."""
+
+    name: str | None
+    is_full: bool = False
+
+    async def drain(self) -> None:
+        """Return immediately, as there is no send buffer to drain."""
+
+
+@dataclass(slots=True)
+class ClientQueue:
+    """One client's running and queued requests."""
+
+    slots: asyncio.Semaphore
+    pending: int = 0
+    next_start_s: float = 0.0
+    """When the next paced request may start, on the event loop's clock."""
+
+    def release(self) -> None:
+        """Release a slot, after a pacing delay if the client has many pending requests."""
+        if self.pending <= PACING_THRESHOLD:
+            self.slots.release()
+            return
+        loop = asyncio.get_running_loop()
+        self.next_start_s = max(loop.time(), self.next_start_s) + PACING_INTERVAL_S
+        loop.call_at(self.next_start_s, self.slots.release)
+
+
+class ClientSlots:
+    """Request slots for all currently active clients."""
+
+    def __init__(self, slots_per_client: int = SLOTS_PER_CLIENT) -> None:
+        self._slots_per_client = slots_per_client
+        self._queues: dict[str, ClientQueue] = {}
+
+    def is_full(self, client: str) -> bool:
+        """Return whether the client's queue is full."""
+        return client in self._queues and self._queues[client].pending >= self._slots_per_client + MAX_QUEUED_PER_CLIENT
+
+    async def acquire(self, client: str, slot: ExitStack) -> None:
+        """Wait for one of the client's slots and hold it until `slot` is closed."""
+        queue = self._queues.setdefault(client, ClientQueue(asyncio.Semaphore(self._slots_per_client)))
+        queue.pending += 1
+        slot.callback(self._remove_request, client, queue)
+        await queue.slots.acquire()
+        slot.callback(queue.release)
+        # Yield, or requests that never await would run for a hundred connections before other clients get a turn.
+        await asyncio.sleep(0)
+
+    def _remove_request(self, client: str, queue: ClientQueue) -> None:
+        queue.pending -= 1
+        if not queue.pending:
+            del self._queues[client]
+
+
+def create_fair_queue_middleware() -> Middleware:
+    """Return middleware that limits each client's concurrent requests. Localhost is exempt."""
+    slots = ClientSlots()
+
+    @web.middleware
+    async def limit_concurrency(request: web.Request, handler: Handler) -> web.StreamResponse:
+        client = get_client_key(request)
+        if client is None:
+            return await handler(request)
+        if hdrs.UPGRADE in request.headers:
+            client += " links"  # separate slots, so idle handshakes do not block page requests
+        if slots.is_full(client):
+            response = web.Response(status=429, text=TOO_MANY_REQUESTS_TEXT)
+            response.force_close()
+            return response  # as cheap as possible: no template or translation
+        with ExitStack() as slot:
+            await slots.acquire(client, slot)
+            request[SLOT_KEY] = slot
+            return await _handle_if_connected(request, handler)
+
+    return limit_concurrency
+
+
+async def release_slot_on_prepare(request: web.Request, response: web.StreamResponse) -> None:
+    """Release the slot when the response starts. Streams are long-lived and have their own limits.
+
+    A WebSocket keeps its slot until the peer has authenticated and `release_slot` is called.
+    """
+    if not isinstance(response, web.WebSocketResponse):
+        release_slot(request)
+
+
+def release_slot(request: web.Request) -> None:
+    """Release the request's slot for the client's next request."""
+    slot = request.get(SLOT_KEY)
+    if slot is not None:
+        slot.close()
+
+
+def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
+    """Return middleware that shares search capacity fairly among clients."""
+    limiters: list[PeerRequestLimiter[SearchClient]] = []
+    search_slots = ClientSlots(SEARCH_SLOTS_PER_CLIENT)
+
+    @web.middleware
+    async def limit_searches(request: web.Request, handler: Handler) -> web.StreamResponse:
+        resource, client = request.match_info.route.resource, get_client_key(request)
+        if resource is None or resource.canonical not in SEARCH_ROUTES:
+            return await handler(request)
+        is_full_replica = node.context.scope.replica is ReplicaMode.FULL
+        if not limiters:
+            concurrency = MAX_LOCAL_SEARCHES if is_full_replica else MAX_FORWARDED_SEARCHES
+            limiters.append(
+                PeerRequestLimiter(
+                    node.context.env, concurrency * (1 + node.context.config.workers), MAX_QUEUED_SEARCHES
+                )
+            )
+        try:
+            async with AsyncExitStack() as stack:
+                if client is not None and is_full_replica:
+                    await search_slots.acquire(client, stack.enter_context(ExitStack()))
+                await stack.enter_async_context(limiters[0].acquire(SearchClient(client)))
+                return await _handle_if_connected(request, handler)
+        except QueueFullError as error:
+            raise NodeError(
+                "Too many people are searching here at once. Try again in a few seconds.", status=503, problem="busy"
+            ) from error
+
+    return limit_searches
+
+
+async def _handle_if_connected(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Run the handler unless the client disconnected while it was queued."""
+    return web.Response() if request.transport is None else await handler(request)

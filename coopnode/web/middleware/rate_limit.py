@@ -1,0 +1,146 @@
+"""Per-client rate limiting with token buckets.
+
+A client is an IPv4 address or an IPv6 /64, which is typically one household. Localhost is never limited, which covers
+the operator's scripts and a local proxy that sends no X-Forwarded-For. That header is honored only from trusted
+proxies.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from dataclasses import dataclass
+from functools import lru_cache
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
+
+from aiohttp import web
+
+from coopnode.protocol.catalog.quota import MINUTE_MS, TokenBucket
+
+Networks = tuple[IPv4Network | IPv6Network, ...]
+TRUSTED_PROXIES_KEY = web.AppKey("proxies", Networks)
+"""Proxies whose X-Forwarded-For is trusted, in addition to localhost."""
+MAX_TRACKED_CLIENTS = 10_000
+"""Beyond this many buckets, the least recently used one is dropped."""
+MAX_ADDRESS_CHARS = 64
+"""Longer values are not IP addresses and would only fill the caches."""
+MAX_FAST_REJECTIONS = 10
+"""Rejections sent immediately. Further ones are delayed until the client backs off."""
+REJECTION_DELAY_S = 1.0
+
+
+@dataclass(frozen=True, slots=True)
+class RateLimitStatus:
+    """A client's remaining request quota."""
+
+    per_minute: int
+    remaining: int
+    reset_ms: int
+    """Time until the bucket is full again."""
+    wait_ms: int
+    """Time until this request would be allowed; 0 if it is allowed now."""
+    is_persistent: bool = False
+    """Whether the client keeps sending requests despite repeated rejections."""
+
+    def to_headers(self) -> dict[str, str]:
+        """Return the RateLimit headers (draft-ietf-httpapi-ratelimit-headers)."""
+        headers = {
+            "RateLimit-Policy": f'"caller";q={self.per_minute};w={_ceil_seconds(MINUTE_MS)}',
+            "RateLimit": f'"caller";r={self.remaining};t={_ceil_seconds(self.reset_ms)}',
+        }
+        return headers | {"Retry-After": str(_ceil_seconds(self.wait_ms))} if self.wait_ms else headers
+
+
+class ClientRateLimiter:
+    """One token bucket per client."""
+
+    def __init__(self, per_minute: int, max_clients: int = MAX_TRACKED_CLIENTS) -> None:
+        self._per_minute = per_minute
+        self._max_clients = max_clients
+        self._buckets: OrderedDict[str, TokenBucket] = OrderedDict()
+        self._rejections: dict[str, int] = {}
+
+    def acquire(self, client: str, now_ms: int) -> RateLimitStatus:
+        """Count one request and return the client's status. `now_ms` must come from a monotonic clock."""
+        bucket = self._buckets.pop(client, None) or TokenBucket(self._per_minute, self._per_minute, now_ms)
+        self._buckets[client] = bucket  # reinsert as most recently used
+        if len(self._buckets) > self._max_clients:
+            self._rejections.pop(self._buckets.popitem(last=False)[0], None)
+        wait_ms = bucket.try_consume(now_ms, 1)
+        reset_ms = bucket.get_wait_ms(now_ms, self._per_minute)
+        remaining = max(0, self._per_minute - -(-reset_ms * self._per_minute // MINUTE_MS))
+        if wait_ms:
+            self._rejections[client] = self._rejections.get(client, 0) + 1
+        elif 2 * remaining >= self._per_minute:
+            self._rejections.pop(client, None)
+        return RateLimitStatus(
+            self._per_minute, remaining, reset_ms, wait_ms, self._rejections.get(client, 0) > MAX_FAST_REJECTIONS
+        )
+
+
+def get_client_key(request: web.Request) -> str | None:
+    """Return the request's rate limit key, or None for localhost."""
+    return address_to_client_key(get_client_address(request))
+
+
+def get_client_address(request: web.Request) -> str:
+    """Return the client's IP address, taking trusted proxies into account."""
+    return resolve_forwarded_for(
+        request.remote or "", request.headers.getall("X-Forwarded-For", []), request.app.get(TRUSTED_PROXIES_KEY, ())
+    )
+
+
+def resolve_forwarded_for(address: str, header_values: list[str], proxies: Networks) -> str:
+    """Return the client address behind the peer `address`, given the X-Forwarded-For values.
+
+    Each proxy appends the address it received the request from, so the list is read from the right for as long as the
+    current hop is a trusted proxy.
+    """
+    hops = [hop for value in header_values for hop in value.split(",")]
+    while hops and is_trusted_proxy(address, proxies):
+        address = hops.pop().strip()[:MAX_ADDRESS_CHARS]
+    return address
+
+
+@lru_cache(MAX_TRACKED_CLIENTS)  # called several times per request, and parsing an address dominates the cost
+def is_trusted_proxy(text: str, proxies: Networks) -> bool:
+    """Return whether the address is localhost or a trusted proxy."""
+    address = _parse_address(text)
+    return address is not None and (address.is_loopback or any(address in subnet for subnet in proxies))
+
+
+def detect_untrusted_proxy(request: web.Request) -> str:
+    """Return the address of a proxy on the local network that is not in `trusted_proxies`, or ""."""
+    if "X-Forwarded-For" not in request.headers:
+        return ""
+    address = _parse_address(request.remote or "")
+    if address is None or not is_private_address(str(address)):
+        return ""
+    return "" if is_trusted_proxy(str(address), request.app.get(TRUSTED_PROXIES_KEY, ())) else str(address)
+
+
+def is_private_address(text: str) -> bool:
+    """Return whether the address is private, and so may be a proxy in front of all buyers."""
+    address = _parse_address(text)
+    return address is not None and address.is_private
+
+
+@lru_cache(MAX_TRACKED_CLIENTS)
+def address_to_client_key(text: str) -> str | None:
+    """Return the client key for an address, or None for localhost and invalid addresses."""
+    address = _parse_address(text)
+    if address is None or address.is_loopback:
+        return None
+    return address.exploded[:19] if isinstance(address, IPv6Address) else str(address)
+
+
+@lru_cache(MAX_TRACKED_CLIENTS)
+def _parse_address(text: str) -> IPv4Address | IPv6Address | None:
+    try:
+        address = ip_address(text.partition("%")[0])
+    except ValueError:
+        return None
+    return (address.ipv4_mapped or address) if isinstance(address, IPv6Address) else address
+
+
+def _ceil_seconds(milliseconds: int) -> int:
+    return -(-milliseconds // 1000)

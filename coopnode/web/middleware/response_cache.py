@@ -1,0 +1,195 @@
+"""Response cache, keyed by request and invalidated when the database changes.
+
+Only the ages in a response change over time. They are stored as placeholders and filled in on each hit, so a cached
+response never makes data look fresher than it is. Responses for logged-in users and responses forwarded from other
+nodes are never cached.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass, field
+from itertools import zip_longest
+from typing import Any
+
+import msgspec
+from aiohttp import ETag, hdrs, web
+from aiohttp.typedefs import Middleware
+
+from coopnode.node.runtime import NodeRuntime
+from coopnode.web.middleware import responses
+from coopnode.web.middleware.responses import Handler
+from coopnode.web.rendering import templates
+
+MAX_CACHE_BYTES = 32 * 1024 * 1024
+API_TTL_MS, PAGE_TTL_MS = 60_000, 10_000
+"""Some data changes with time alone, such as who was online in the last day.
+
+Pages show ages as text, so expire sooner.
+"""
+AGE_PLACEHOLDER = "\0"
+"""Never occurs in JSON or HTML output."""
+_RAW_PLACEHOLDER = msgspec.Raw(AGE_PLACEHOLDER.encode())
+_CACHED_HEADERS = (hdrs.CONTENT_TYPE, hdrs.LINK, *responses.NOT_MODIFIED_HEADERS)
+
+
+@dataclass(slots=True)
+class CachedResponse:
+    """A cached response with placeholders for its ages."""
+
+    pieces: Sequence[bytes]
+    ages_s: Sequence[int]
+    headers: dict[str, str]
+    etag: str
+    created_at_ms: int
+    expires_at_ms: int
+    size: int
+    _bodies: dict[bool, bytes] = field(default_factory=dict)
+    _elapsed_s: int = -1
+
+    def to_response(self, request: web.Request, now_ms: int) -> web.Response:
+        """Return the response with current ages, or 304 if the client's ETag matches."""
+        if responses.matches_etag(request, self.etag):
+            return responses.not_modified_response(self.headers)
+        body, headers = self.render_body(now_ms), self.headers
+        if len(body) >= responses.MIN_COMPRESS_BYTES and responses.accepts_gzip(request):
+            body, headers = self.render_body(now_ms, compressed=True), {**headers, hdrs.CONTENT_ENCODING: "gzip"}
+            responses.add_vary_accept_encoding(headers)
+        response = web.Response(body=body, headers=headers)
+        response.etag = ETag(self.etag, is_weak=True)
+        return response
+
+    def render_body(self, now_ms: int, *, compressed: bool = False) -> bytes:
+        """Return the body with current ages."""
+        elapsed_s = now_ms // 1_000 - self.created_at_ms // 1_000
+        if elapsed_s != self._elapsed_s:
+            self._elapsed_s, self._bodies = elapsed_s, {}
+        if compressed not in self._bodies:
+            self._bodies[compressed] = (
+                responses.gzip_body(self.render_body(now_ms)) if compressed else self._fill_ages(elapsed_s)
+            )
+        return self._bodies[compressed]
+
+    def _fill_ages(self, elapsed_s: int) -> bytes:
+        ages = (b"%d" % (age_s + elapsed_s) for age_s in self.ages_s)
+        return b"".join(part for pair in zip_longest(self.pieces, ages, fillvalue=b"") for part in pair)
+
+
+class ResponseCache:
+    """Size-bounded LRU cache of responses."""
+
+    def __init__(self, max_bytes: int = MAX_CACHE_BYTES) -> None:
+        self._max_bytes = max_bytes
+        self._entries: OrderedDict[Hashable, tuple[Hashable, CachedResponse]] = OrderedDict()
+        self._bytes = 0
+
+    def get(self, key: Hashable, version: Hashable, now_ms: int) -> CachedResponse | None:
+        """Return the entry for `key` if it was built from this database version and has not expired."""
+        cached = self._entries.get(key)
+        if cached is None:
+            return None
+        if cached[0] != version or not cached[1].created_at_ms <= now_ms < cached[1].expires_at_ms:
+            self._evict(key)
+            return None
+        self._entries.move_to_end(key)
+        return cached[1]
+
+    def put(self, key: Hashable, version: Hashable, entry: CachedResponse) -> None:
+        """Add an entry, evicting the least recently used ones if necessary."""
+        self._evict(key)
+        self._entries[key] = version, entry
+        self._bytes += entry.size
+        while self._bytes > self._max_bytes:
+            self._evict(next(iter(self._entries)))
+
+    def _evict(self, key: Hashable) -> None:
+        cached = self._entries.pop(key, None)
+        if cached is not None:
+            self._bytes -= cached[1].size
+
+
+def create_cache_middleware(node: NodeRuntime, cache: ResponseCache) -> Middleware:
+    """Return middleware that serves responses from the cache."""
+
+    @web.middleware
+    async def serve_cached(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if not is_cacheable_request(request):
+            return await handler(request)
+        language = "" if responses.is_api_request(request) else templates.get_request_language(request)
+        key = request.rel_url.raw_path_qs, request.headers.get(hdrs.ACCEPT, ""), language
+        # Read the version before running the handler, so a concurrent write can only make the entry newer than its
+        # label.
+        version, now_ms = get_data_version(node), node.context.env.now_ms()
+        entry = cache.get(key, version, now_ms)
+        if entry is None:
+            response = await handler(request)
+            if not isinstance(response, web.Response) or templates.CACHEABLE_AGES_KEY not in response:
+                return response
+            entry = create_cache_entry(response, now_ms)
+            if "near" not in request.query:  # buyers are promised that their location is not stored
+                cache.put(key, version, entry)
+        return entry.to_response(request, now_ms)
+
+    return serve_cached
+
+
+def is_cacheable_request(request: web.Request) -> bool:
+    """Return whether all clients get the same response: an API read, or a page read without a session or cart."""
+    if request.method not in ("GET", "HEAD"):
+        return False
+    return responses.is_api_request(request) or request.cookies.keys() <= {templates.LANGUAGE_COOKIE}
+
+
+def get_data_version(node: NodeRuntime) -> Hashable:
+    """Return a value that changes whenever the data behind responses changes."""
+    membership = node.context.membership
+    block_id = None if membership is None else membership.roster.block_id
+    return node.context.database.version, node.indexer.searchable_seq, block_id
+
+
+def create_cache_entry(response: web.Response, now_ms: int) -> CachedResponse:
+    """Convert a cacheable response to a cache entry."""
+    body = response.body
+    assert isinstance(body, bytes)
+    etag = responses.compute_etag(body) if response.etag is None else response.etag.value
+    headers = {name: response.headers[name] for name in _CACHED_HEADERS if name in response.headers}
+    expires_at_ms = now_ms + (PAGE_TTL_MS if response.content_type == "text/html" else API_TTL_MS)
+    # The size counts three copies: the pieces, the filled body and the compressed body.
+    return CachedResponse(
+        body.split(AGE_PLACEHOLDER.encode()),
+        response[templates.CACHEABLE_AGES_KEY],
+        headers,
+        etag,
+        now_ms,
+        expires_at_ms,
+        3 * len(body),
+    )
+
+
+def fill_age_placeholders(response: web.Response) -> web.Response:
+    """Return a copy of the response with its ages filled in, without caching it."""
+    entry = create_cache_entry(response, 0)
+    result = web.Response(status=response.status, body=entry.render_body(0), headers=entry.headers)
+    result.etag = ETag(entry.etag, is_weak=True)
+    return result
+
+
+def insert_age_placeholders(value: Any) -> list[int]:
+    """Replace the ages in `value` with placeholders, in place, and return them in serialization order."""
+    ages: list[int] = []
+    _extract_ages(value, ages)
+    return ages
+
+
+def _extract_ages(value: Any, ages: list[int]) -> None:
+    if isinstance(value, list):
+        for item in value:
+            _extract_ages(item, ages)
+    elif isinstance(value, dict):
+        for name, item in value.items():
+            if isinstance(item, (dict, list)):
+                _extract_ages(item, ages)
+            elif name == "age_s" and isinstance(item, int):
+                ages.append(item)
+                value[name] = _RAW_PLACEHOLDER

@@ -1,0 +1,284 @@
+"""Response middleware: security headers, ETags, content negotiation, compression and errors.
+
+Errors become problem details (RFC 9457) or an error page, never a traceback. Handlers return plain responses;
+conditional requests, Accept and gzip are handled here.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import json
+import logging
+import re
+import zlib
+from collections.abc import Awaitable, Callable, Mapping, MutableMapping
+from functools import cache
+from urllib.parse import unquote_to_bytes
+
+from aiohttp import ETag, hdrs, web
+from aiohttp.typedefs import Middleware
+
+from coopnode.catalog.search.index import CorruptIndexError
+from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import StaleDatabaseError, StorageError, StorageUnavailableError
+from coopnode.web.middleware.rate_limit import REJECTION_DELAY_S, ClientRateLimiter, get_client_key
+from coopnode.web.rendering import templates
+
+log = logging.getLogger(__name__)
+MAX_BODY_BYTES = 256 * 1024
+MAX_URL_BYTES = 16_384
+"""Large enough for the longest allowed search in any script."""
+SERVER_NAME = "coopnode"
+HTTP_PROBLEMS = {
+    404: ("not_found", "There is nothing at this address."),
+    405: ("method_not_allowed", "This address does not take this method; the header Allow says which it takes."),
+    413: ("too_large", f"A request has at most {MAX_BODY_BYTES} bytes."),
+}
+RETRY_AFTER_S = 5
+"""Retry-After value for 503 responses."""
+CORS_EXPOSED_HEADERS = "ETag, Link, RateLimit, RateLimit-Policy, Retry-After"
+MIN_COMPRESS_BYTES = 1_024
+INCOMPRESSIBLE_TYPES = frozenset({"image/webp"})
+"""Content types that gzip does not shrink."""
+_MIN_OFFLOAD_BYTES = 64 * 1024
+"""Compressing this much takes about a millisecond, so it runs off the event loop."""
+NOT_MODIFIED_HEADERS = (hdrs.ETAG, hdrs.CACHE_CONTROL, hdrs.VARY, "Content-Security-Policy", "Referrer-Policy")
+"""Headers repeated in a 304 response.
+
+They replace the browser's cached headers, so a page without its own CSP here would lose its script on reload.
+"""
+_BROKEN_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
+Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+
+
+def is_api_request(request: web.Request) -> bool:
+    """Return whether the request is for a machine-readable endpoint rather than a web page."""
+    return request.path.startswith(("/api/", "/coop/", "/gossip/"))
+
+
+async def add_security_headers(request: web.Request, response: web.StreamResponse) -> None:
+    """Add security and CORS headers to every response, including streams."""
+    if isinstance(response, web.WebSocketResponse):
+        return
+    response.headers["Server"] = SERVER_NAME
+    response.headers["X-Content-Type-Options"] = "nosniff"
+    response.headers.setdefault("Referrer-Policy", "no-referrer")  # pages set their own, which their forms need
+    if is_api_request(request):
+        response.headers["Access-Control-Allow-Origin"] = "*"
+        response.headers["Access-Control-Expose-Headers"] = CORS_EXPOSED_HEADERS
+        response.headers["Content-Security-Policy"] = "default-src 'none'; frame-ancestors 'none'"
+    else:
+        response.headers.setdefault(
+            "Content-Security-Policy", templates.DEFAULT_CSP
+        )  # the verification page sets its own
+
+
+@web.middleware
+async def locale_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Use the visitor's language for web pages. API responses are never translated."""
+    if is_api_request(request):
+        return await handler(request)
+    with i18n.use_locale(templates.get_request_language(request)):
+        return await handler(request)
+
+
+def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
+    """Return middleware that applies the configured per-client rate limit."""
+
+    @cache
+    def get_limiter() -> ClientRateLimiter:
+        return ClientRateLimiter(node.context.config.requests_a_minute)
+
+    @web.middleware
+    async def apply_rate_limit(request: web.Request, handler: Handler) -> web.StreamResponse:
+        client = get_client_key(request)
+        if client is None or not node.context.config.requests_a_minute:
+            return await handler(request)
+        quota = get_limiter().acquire(client, node.context.env.monotonic_ms())
+        if quota.wait_ms:
+            if quota.is_persistent:  # a 429 costs almost as much as a small response, so slow down persistent clients
+                if request.transport is not None:
+                    request.transport.pause_reading()  # never read pipelined requests
+                await asyncio.sleep(REJECTION_DELAY_S)
+            response: web.StreamResponse = error_response(
+                request, 429, "too_many_requests", "You have asked a lot in a short time. Wait a moment."
+            )
+            if quota.is_persistent:
+                response.force_close()
+        else:
+            response = await handler(request)
+        if not response.prepared:
+            response.headers.update(quota.to_headers())
+        return response
+
+    return apply_rate_limit
+
+
+@web.middleware
+async def error_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Convert every exception to problem details or an error page."""
+    headers: dict[str, str] = {}
+    try:
+        return await handler(request)
+    except NodeError as error:
+        status, kind, detail = error.status, error.problem, str(error)
+    except (StorageUnavailableError, StaleDatabaseError):  # buyers cannot fix this; the admin pages show the details
+        status, kind, detail = (
+            503,
+            "store",
+            "This shop can take down nothing now. Nothing was changed: try again later.",
+        )
+    except StorageError as error:
+        status, kind, detail = 503, "store", str(error)
+    except CorruptIndexError as error:
+        log.error("the search index is damaged")
+        status, kind, detail = 503, "search_index", str(error)
+    except web.HTTPException as error:
+        if error.status < 400:
+            raise
+        default_problem = (error.reason.lower().replace(" ", "_"), f"{error.reason}.")
+        status, (kind, detail) = error.status, HTTP_PROBLEMS.get(error.status, default_problem)
+        if "Allow" in error.headers:
+            headers["Allow"] = error.headers["Allow"]
+    except Exception:
+        log.exception("a request failed: %s %s", request.method, _get_route_pattern(request))
+        status, kind, detail = 500, "internal", "The node made a mistake. Its log says more."
+    if status == 503:
+        headers["Retry-After"] = str(RETRY_AFTER_S)
+    response = error_response(request, status, kind, detail)
+    response.headers.update(headers)
+    return response
+
+
+def _get_route_pattern(request: web.Request) -> str:
+    """Return the route pattern for logging. The actual URL may contain user input or secret tokens."""
+    resource = request.match_info.route.resource
+    return "an unknown address" if resource is None else resource.canonical
+
+
+def error_response(request: web.Request, status: int, kind: str, detail: str) -> web.Response:
+    """Return problem details (RFC 9457) for API requests, otherwise an error page."""
+    if not is_api_request(request):
+        return templates.render_error_page(status, detail)
+    body = {"type": f"urn:coopnode:problem:{kind}", "title": kind.replace("_", " "), "status": status, "detail": detail}
+    return web.Response(text=json.dumps(body), status=status, content_type="application/problem+json")
+
+
+@web.middleware
+async def validate_request_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Reject URLs that are too long or not percent-encoded UTF-8, and compressed request bodies.
+
+    Guessing an encoding could answer a different query, and a small compressed body can expand to gigabytes.
+    """
+    if hdrs.CONTENT_ENCODING in request.headers:
+        raise NodeError("Send the body as it is, not packed.", status=415, problem="packed_body")
+    if len(request.raw_path) > MAX_URL_BYTES:
+        raise NodeError(f"An address has at most {MAX_URL_BYTES} bytes.", status=414, problem="address_too_long")
+    try:
+        decoded = unquote_to_bytes(request.raw_path).decode()
+    except UnicodeError:
+        decoded = ""
+    if not decoded or _BROKEN_ESCAPE.search(request.raw_path):
+        raise InvalidInputError("The address is not percent-encoded UTF-8.", problem="bad_encoding")
+    return await handler(request)
+
+
+@web.middleware
+async def negotiation_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Apply content negotiation, conditional requests and compression to a response."""
+    response = await handler(request)
+    if not isinstance(response, web.Response) or response.status != 200 or not isinstance(response.body, bytes):
+        return response
+    if is_api_request(request):
+        require_acceptable(request, response.content_type)
+    if response.etag is None and response.headers.get(hdrs.CACHE_CONTROL) != "no-store":
+        response.etag = ETag(compute_etag(response.body), is_weak=True)
+        response.headers.setdefault(hdrs.CACHE_CONTROL, "no-cache")
+        if matches_etag(request, response.etag.value) and not response.cookies:
+            return not_modified_response(response.headers)
+    skip_compression = len(response.body) < MIN_COMPRESS_BYTES or response.content_type in INCOMPRESSIBLE_TYPES
+    if skip_compression or hdrs.CONTENT_ENCODING in response.headers:
+        return response
+    add_vary_accept_encoding(response.headers)
+    if not response.compression and accepts_gzip(request):
+        await _compress_response(response, response.body)
+    return response
+
+
+def add_vary_accept_encoding(headers: MutableMapping[str, str]) -> None:
+    """Add Accept-Encoding to the Vary header."""
+    vary = headers.get(hdrs.VARY)
+    headers[hdrs.VARY] = f"{vary}, Accept-Encoding" if vary else "Accept-Encoding"
+
+
+def not_modified_response(headers: Mapping[str, str]) -> web.Response:
+    """Return a 304 response."""
+    return web.Response(
+        status=304, headers={name: value for name, value in headers.items() if name in NOT_MODIFIED_HEADERS}
+    )
+
+
+def compute_etag(body: bytes) -> str:
+    """Return an ETag derived from the body."""
+    return hashlib.blake2b(body, digest_size=12).hexdigest()
+
+
+async def _compress_response(response: web.Response, body: bytes) -> None:
+    # The ETag is weak, so it covers both encodings.
+    if len(body) < _MIN_OFFLOAD_BYTES:
+        response.body = gzip_body(body)
+    else:
+        response.body = await asyncio.get_running_loop().run_in_executor(None, gzip_body, body)
+    response.headers[hdrs.CONTENT_ENCODING] = "gzip"
+
+
+def gzip_body(body: bytes) -> bytes:
+    """Compress with the fastest gzip level, since responses are small and numerous."""
+    compressor = zlib.compressobj(1, wbits=31)
+    return compressor.compress(body) + compressor.flush()
+
+
+def matches_etag(request: web.Request, etag: str, *, allow_wildcard: bool = True) -> bool:
+    """Return whether If-None-Match contains `etag`, or "*" if `allow_wildcard` is set."""
+    tags = (etag, "*") if allow_wildcard else (etag,)
+    return any(candidate.value in tags for candidate in request.if_none_match or ())
+
+
+def accepts_gzip(request: web.Request) -> bool:
+    """Return whether the client accepts gzip."""
+    return _get_quality(request.headers.get(hdrs.ACCEPT_ENCODING, ""), "gzip") > 0
+
+
+def require_acceptable(request: web.Request, content_type: str) -> None:
+    """Raise a 406 error unless the client accepts this content type."""
+    if not accepts_type(request, content_type):
+        raise NodeError(f"This address answers with {content_type}.", status=406, problem="not_acceptable")
+
+
+def accepts_type(request: web.Request, content_type: str) -> bool:
+    """Return whether the client accepts this content type. A missing Accept header accepts everything."""
+    accept = request.headers.get(hdrs.ACCEPT, "")
+    wildcard = content_type.partition("/")[0] + "/*"
+    return not accept.strip() or _get_quality(accept, content_type, wildcard, "*/*") > 0
+
+
+def prefers_type(request: web.Request, content_type: str, other: str) -> bool:
+    """Return whether the client lists `content_type` explicitly and ranks it above `other`."""
+    accept = request.headers.get(hdrs.ACCEPT, "")
+    return content_type in accept and _get_quality(accept, content_type) > _get_quality(accept, other)
+
+
+def _get_quality(header: str, *names: str) -> float:
+    """Return the q-value of the first of `names` present in the header, or 0."""
+    qualities = {}
+    for part in header.lower().split(","):
+        name, *params = (piece.strip() for piece in part.split(";"))
+        weight = next((piece[2:] for piece in params if piece.startswith("q=")), "1")
+        try:
+            qualities[name] = float(weight)
+        except ValueError:
+            qualities[name] = 1.0
+    return next((qualities[name] for name in names if name in qualities), 0.0)

@@ -1,0 +1,76 @@
+"""Readiness checks. The reasons are public, so they name no files or members.
+
+Any recent write shows that the database is writable. Only an idle node makes a probe write, at most once a minute.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from aiohttp import web
+
+from coopnode.common.i18n import _
+from coopnode.core.publisher import PublisherPhase
+from coopnode.node import disk_full
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import StorageError
+
+PROBE_INTERVAL_MS = 60_000
+PROBE_RETRY_MS = 5_000
+"""Delay before retrying a failed probe write."""
+PROBE_TIMEOUT_S = 10.0
+
+
+class ReadinessChecker:
+    """Checks a node's liveness and readiness."""
+
+    def __init__(self, node: NodeRuntime) -> None:
+        self._node = node
+        self.is_shutting_down = False
+        """Set when the process stops accepting connections."""
+        self._version, self._checked_at_ms, self._is_writable = -1, 0, True
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether all of the node's tasks are still running."""
+        return self._node.failed is None or not self._node.failed.done()
+
+    async def get_unready_reasons(self) -> list[str]:
+        """Return why the node is not ready, or an empty list."""
+        node = self._node
+        if node.failed is None:
+            return [_("This node is starting.")]
+        if self.is_shutting_down or not self.is_alive:
+            return [_("This node is stopping.")]
+        reasons = []
+        if not await self._can_write():
+            reasons.append(
+                _("Nothing can be written to the database of this node.")
+                if node.context.config.store
+                else _("Nothing can be written to the disk of this node.")
+            )
+        if not node.indexer.is_ready:
+            reasons.append(_("The search index is being brought up to date."))
+        if node.context.publisher.phase is PublisherPhase.HALTED:
+            reasons.append(_("This node has stopped publishing: another one runs with the same keys."))
+        return reasons
+
+    async def _can_write(self) -> bool:
+        store, now_ms = self._node.context.database, self._node.context.env.monotonic_ms()
+        if store.write_error:  # the disk-full handler retries by itself
+            return False
+        if store.version != self._version:
+            self._version, self._checked_at_ms, self._is_writable = store.version, now_ms, True
+        elif now_ms - self._checked_at_ms >= (PROBE_INTERVAL_MS if self._is_writable else PROBE_RETRY_MS):
+            self._checked_at_ms = now_ms
+            try:
+                async with asyncio.timeout(PROBE_TIMEOUT_S):
+                    await self._node.write(disk_full.probe_disk)
+                self._is_writable = True
+            except (StorageError, TimeoutError):
+                self._is_writable = False
+        return self._is_writable
+
+
+READINESS_KEY = web.AppKey("readiness", ReadinessChecker)
+"""Application key for the readiness checker."""

@@ -1,0 +1,1 @@
+"""Server-rendered web pages: templates, filters and static files."""

@@ -1,0 +1,63 @@
+"""Derive accessible theme colors from a storefront's accent color.
+
+The chosen color is darkened for light mode and lightened for dark mode until it reaches the 4.5:1 contrast that WCAG
+2.2 (1.4.3) requires.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+MIN_CONTRAST = 4.6
+"""Slightly above 4.5 to allow for rounding in browsers."""
+STEPS = 40
+_WHITE, _BLACK = (255, 255, 255), (0, 0, 0)
+LIGHT_BACKGROUND, DARK_BACKGROUND = (248, 247, 243), (27, 32, 30)
+"""Page backgrounds; keep in sync with static/style.css."""
+Rgb = Sequence[int]
+
+
+def build_theme_css(color: int) -> str:
+    """Return the CSS for an accent color given as 0xRRGGBB."""
+    accent = color >> 16 & 255, color >> 8 & 255, color & 255
+    light, light_soft = _find_readable_shade(accent, _BLACK, LIGHT_BACKGROUND, 0.1)
+    dark, dark_soft = _find_readable_shade(accent, _WHITE, DARK_BACKGROUND, 0.16)
+    return (
+        f":root {{ --accent: {_to_hex(light)}; --on-accent: #fff; --soft: {_to_hex(light_soft)}; }}\n"
+        f".brand .mark {{ --hue: {_to_hex(light)}; }}\n"
+        "@media (prefers-color-scheme: dark) {\n"
+        f"  :root {{ --accent: {_to_hex(dark)}; --on-accent: #0c1411; --soft: {_to_hex(dark_soft)}; }}\n"
+        "}\n"
+    )
+
+
+def contrast_ratio(first: Rgb, second: Rgb) -> float:
+    """Return the WCAG contrast ratio of two colors, from 1 to 21."""
+    low, high = sorted((_relative_luminance(first), _relative_luminance(second)))
+    return (high + 0.05) / (low + 0.05)
+
+
+def _find_readable_shade(accent: Rgb, towards: Rgb, background: Rgb, softness: float) -> tuple[Rgb, Rgb]:
+    """Return the closest shade that is readable on `background` and on its own highlight tint, and that tint."""
+    for step in range(STEPS + 1):
+        shade = _mix(accent, towards, step / STEPS)
+        soft = _mix(background, shade, softness)
+        if min(contrast_ratio(shade, background), contrast_ratio(shade, soft)) >= MIN_CONTRAST:
+            break
+    return shade, soft
+
+
+def _mix(first: Rgb, second: Rgb, share: float) -> Rgb:
+    return tuple(round(a + (b - a) * share) for a, b in zip(first, second, strict=True))
+
+
+def _relative_luminance(color: Rgb) -> float:
+    channels = [channel / 255 for channel in color]
+    red, green, blue = (
+        channel / 12.92 if channel <= 0.04045 else ((channel + 0.055) / 1.055) ** 2.4 for channel in channels
+    )
+    return float(0.2126 * red + 0.7152 * green + 0.0722 * blue)
+
+
+def _to_hex(color: Rgb) -> str:
+    return "#" + bytes(color).hex()

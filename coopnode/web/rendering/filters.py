@@ -1,0 +1,406 @@
+"""Template filters: localized numbers, times, prices and stock, and sanitizing of user text.
+
+User text can contain bidirectional overrides or control characters. `sanitize_text` removes them and `<bdi>` isolates
+the rest from the surrounding page. `translate_html` does both for every interpolated value.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from datetime import UTC, datetime
+from typing import Any
+from urllib.parse import quote, urlsplit
+
+from markupsafe import Markup
+
+from coopnode.catalog import unit_prices
+from coopnode.catalog.models import SearchLocation
+from coopnode.common import i18n, images, units
+from coopnode.common.money import format_minor
+from coopnode.common.schemas import Json
+from coopnode.common.units import BaseUnit
+from coopnode.governance import labels as governance_labels
+from coopnode.protocol.governance import charter, state
+from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.sales.orders import labels as order_labels
+from coopnode.shopping import labels as shopping_labels
+from coopnode.shopping import opening_hours, trip_export
+from coopnode.shopping.trips import ShoppingTrip
+
+_ = i18n._
+ngettext = i18n.ngettext
+count = i18n.format_integer
+
+# Control characters except tab and line feed, bidi embeddings, overrides and isolates, and the BOM. Directional marks
+# (U+200E, U+200F, U+061C) and the joiners used in emoji and Persian are kept.
+_UNSAFE_CHARS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff\ufff9-\ufffb\ud800-\udfff]")
+_LINE_ENDS = re.compile("\r\n?|[\u0085\u2028\u2029]")
+_CURRENCY_SYMBOLS = {"EUR": "€", "GBP": "£"}
+"""Only currencies with an unambiguous symbol."""
+_HUNDRED = 100
+MINUTE, HOUR, DAY = 60, 3_600, 86_400
+
+
+def sanitize_text(text: str) -> str:
+    """Remove characters that could garble the surrounding page."""
+    return _UNSAFE_CHARS.sub("", _LINE_ENDS.sub("\n", text))
+
+
+def escape_unsafe_json(json: str) -> str:
+    """Replace unsafe characters in JSON text with escapes, which preserves its value."""
+    return _UNSAFE_CHARS.sub(lambda match: f"\\u{ord(match[0]):04x}", json)
+
+
+def sanitize_output(value: Any) -> Any:
+    """Jinja `finalize` hook that sanitizes every string except Markup."""
+    return sanitize_text(value) if isinstance(value, str) and not isinstance(value, Markup) else value
+
+
+def translate_html(text: str, /, **values: Any) -> Markup:
+    """Translate a message, sanitizing and bidi-isolating the interpolated values."""
+    return Markup(_(text, **{name: _format_value(value) for name, value in values.items()}))  # noqa: S704
+
+
+def translate_html_plural(singular: str, plural: str, number: int, /, **values: Any) -> Markup:
+    """Plural form of `translate_html`."""
+    formatted = {name: _format_value(value) for name, value in values.items()}
+    return Markup(ngettext(singular, plural, number, **formatted))  # noqa: S704
+
+
+def _format_value(value: Any) -> str:
+    if isinstance(value, int):
+        return count(value)
+    if isinstance(value, Markup):
+        return value
+    text = sanitize_text(str(value))
+    if text.isascii():  # ASCII cannot change the text direction
+        return Markup("{}").format(text)
+    return Markup("<bdi>{}</bdi>").format(text)
+
+
+def render_link(path: str, text: Any) -> Markup:
+    """Return a link to a local path."""
+    return Markup('<a href="{}">{}</a>').format(path, _format_value(text))
+
+
+def format_age(age_s: int) -> str:
+    """Format an age: "just now", "4 min ago", "3 h ago", "12 days ago"."""
+    if age_s < MINUTE:
+        return _("just now")
+    if age_s < HOUR:
+        return _("{number} min ago", number=age_s // MINUTE)
+    if age_s < 2 * DAY:
+        return _("{number} h ago", number=age_s // HOUR)
+    return _("{number} days ago", number=count(age_s // DAY))
+
+
+def format_money(price_minor: int, currency: str) -> str:
+    """Format an amount for the current locale: "€1,234.50", "1.234,50 €", "12.00 CHF"."""
+    return localize_price(format_minor(price_minor, currency))
+
+
+def localize_price(text: str) -> str:
+    """Localize a price given as text, such as "1234.50 EUR"."""
+    if text.startswith("-"):
+        return f"\N{MINUS SIGN}{localize_price(text[1:])}"
+    number, _unused, currency = text.partition(" ")
+    formatted, symbol = i18n.format_decimal(number), _CURRENCY_SYMBOLS.get(currency)
+    if symbol and i18n.get_locale() == i18n.ENGLISH:
+        return f"{symbol}{formatted}"
+    return f"{formatted}\u00a0{symbol or currency}"
+
+
+def format_optimality_gap(trip: ShoppingTrip) -> str:
+    """Describe how close a plan is to optimal. The plan must have been solved exactly."""
+    assert trip.optimality is not None
+    return shopping_labels.describe_optimality(
+        trip.optimality, format_money(trip.optimality.gap_minor or 0, trip.currency)
+    )
+
+
+def format_price(price: Json) -> str:
+    """Format a listing's price."""
+    return format_money(price["minor"], price["currency"])
+
+
+def get_gross_price_minor(listing: Json) -> int:
+    """Return the price per unit of sale, adding tax if the listed price excludes it."""
+    minor = int(listing["price"]["minor"])
+    if listing.get("tax_included", True):
+        return minor
+    return (minor * (10_000 + int(listing.get("tax_bp", 0))) + 5_000) // 10_000
+
+
+def format_unit_price(listing: Json) -> str:
+    """Format the price per kilogram, liter, meter or piece, or "" if it is unknown or equals the price."""
+    content = unit_prices.get_listing_amount(listing)
+    if content is None or not listing["price"] or content[1] == 1_000_000 or _is_single_pair(listing):
+        return ""
+    measure, minor = content[0], unit_prices.compute_unit_price(listing["price"]["minor"], content)
+    if measure is BaseUnit.PIECE:
+        if minor < 10_000:  # ten cents
+            return _("{price} for {number}", price=_format_milli_price(minor * _HUNDRED, listing), number=_HUNDRED)
+        return _("{price} each", price=_format_milli_price(minor, listing))
+    symbol = {"m2": "m²"}.get(measure.value, measure.value)
+    return _("{price} per {unit}", price=_format_milli_price(minor, listing), unit=symbol)
+
+
+def _is_single_pair(listing: Json) -> bool:
+    """Return whether the listing is a single pair, such as gloves, for which a price per piece is meaningless."""
+    return bool(listing.get("unit") == "PR" and listing.get("pack_milli", 1_000) == 1_000)
+
+
+def _format_milli_price(minor: int, listing: Json) -> str:
+    return format_money((minor + 500) // 1_000, listing["price"]["currency"])
+
+
+def format_stock(stock: Json, unit: str = "") -> str:
+    """Format availability: "12 in stock", "2.5 kg in stock", "in stock", "sold out"."""
+    if not stock["available"]:
+        return _("sold out")
+    if stock["quantity"] is None:
+        return _("in stock")
+    quantity = " ".join(filter(None, [i18n.format_decimal(stock["quantity"]), units.get_unit_symbol(unit)]))
+    return _("{amount} in stock", amount=quantity)
+
+
+def format_quantity(milli: int, unit: str = "") -> str:
+    """Format thousandths of a unit: "2.5 kg", "6"."""
+    integer, fraction = divmod(milli, 1000)
+    number = f"{integer}.{fraction:03d}".rstrip("0").rstrip(".")
+    return f"{i18n.format_decimal(number)} {units.get_unit_symbol(unit)}".rstrip()
+
+
+def format_hours(minutes: int) -> str:
+    """Format minutes as hours: "1.5", "40"."""
+    return i18n.format_decimal(f"{minutes / 60:.1f}".removesuffix(".0"))
+
+
+def format_distance(meters: int) -> str:
+    """Format a distance: "800 m", "3.4 km", "120 km"."""
+    if meters < 1_000:
+        return f"{meters}\u00a0m"
+    km, tenths = divmod(meters // 100, 10)
+    return f"{i18n.format_decimal(f'{km}.{tenths}') if tenths and km < 10 else count(km)}\u00a0km"
+
+
+def get_map_url(place: Json) -> str:
+    """Return the OpenStreetMap URL for a location."""
+    latitude, longitude = (f"{place[key] / 1e7:.5f}" for key in ("lat_e7", "lon_e7"))
+    return f"https://www.openstreetmap.org/?mlat={latitude}&mlon={longitude}#map=16/{latitude}/{longitude}"
+
+
+def format_percent(share_bp: int) -> str:
+    """Format basis points as a percentage: "19 %", "5.5 %"."""
+    return governance_labels.format_percent(share_bp)
+
+
+def format_datetime(time_ms: int) -> Markup:
+    """Render a timestamp as a `<time>` element."""
+    return _render_time(time_ms, i18n.format_datetime(time_ms), "")
+
+
+def format_date(time_ms: int) -> Markup:
+    """Render the date of a timestamp as a `<time>` element."""
+    return _render_time(time_ms, i18n.format_datetime(time_ms).partition(",")[0], " data-day")
+
+
+def _render_time(time_ms: int, label: str, attributes: str) -> Markup:
+    """Render a UTC time that a script can convert to the viewer's time zone."""
+    try:
+        timestamp = datetime.fromtimestamp(time_ms / 1000, UTC)
+    except (OverflowError, ValueError, OSError):
+        return Markup("{}").format(_("in a far future"))
+    return Markup('<time datetime="{}"{}>{}</time>').format(f"{timestamp:%Y-%m-%dT%H:%MZ}", Markup(attributes), label)  # noqa: S704
+
+
+def mark_up_times(text: str) -> Markup:
+    """Wrap the timestamps in a sentence in `<time>` elements."""
+    parts = (
+        Markup("{}").format(sanitize_text(segment))
+        if timestamp is None
+        else _render_time(int(timestamp.timestamp() * 1_000), segment, "")
+        for segment, timestamp in i18n.split_datetimes(text)
+    )
+    return Markup("").join(parts)
+
+
+def get_avatar_class(member: str) -> str:
+    """Return the CSS class for a member's avatar, one of eight colors derived from the ID."""
+    return f"hue{int(member[:2], 16) % 8}"
+
+
+def get_initial(name: str) -> str:
+    """Return the first letter of a name, for the avatar."""
+    return next((char.upper() for char in sanitize_text(name) if char.isalnum()), "·")[:1]
+
+
+def format_decision_class(name: str) -> str:
+    """Return the label for a class of decision."""
+    labels = {
+        charter.ORDINARY: _("Resolutions"),
+        charter.NUMBER: _("The fee and other numbers"),
+        charter.SPENDING: _("Spending from the common fund"),
+        charter.ADMISSION: _("Admitting, taking in again, giving a new key"),
+        charter.SUSPENSION: _("Suspending a member"),
+        charter.EXPULSION: _("Expelling a member"),
+        charter.APPEAL: _("Lifting an expulsion"),
+        charter.CHARTER: _("Changing the rules"),
+        charter.ELECTION: _("Elections"),
+        charter.RECALL: _("Ending a term of office"),
+    }
+    return labels.get(name, name)
+
+
+def format_member_status(status: str) -> str:
+    """Return the label for a membership status."""
+    labels = {
+        state.ACTIVE: _("has a vote"),
+        state.NEWCOMER: _("new, will have a vote"),
+        state.ASSOCIATE: _("trades, without a vote"),
+        state.DORMANT: _("silent for long, does not count for quorums"),
+        state.LEFT: _("has left"),
+        state.EXPELLED: _("expelled"),
+        "suspended": _("suspended"),
+    }
+    return labels.get(status, status)
+
+
+def format_policy_name(policy: Json) -> str:
+    """Return the display name of a policy parameter."""
+    name = governance_labels.get_parameter_label(policy["name"])
+    text = _(policy["meaning"]) if name.startswith("'") and policy["meaning"] else name.removeprefix("the ").strip("'")
+    return str(text[:1].upper() + text[1:])
+
+
+def format_policy_value(value: PolicyValue, name: str) -> str:
+    """Format a policy parameter's value according to the unit suffix in its name."""
+    return governance_labels.format_policy_value(name, value)
+
+
+def format_ranking_reason(name: str) -> str:
+    """Return the label for a component of a search result's score."""
+    labels = {
+        "code": _("the article number"),
+        "words": _("the very words"),
+        "rank_title": _("words in the title"),
+        "rank_label": _("words in brand, category or tags"),
+        "rank_text": _("words in the description"),
+        "rank_subject": _("it is about what you look for"),
+        "rank_together": _("words that stand together"),
+        "rank_brief": _("few other words in the title"),
+        "rank_near": _("a seller nearby"),
+        "rank_criterion": _("vouched for by members"),
+        "rank_fresh": _("a fresh word of the seller"),
+    }
+    return labels.get(name, name)
+
+
+def get_listing_path(listing: Json) -> str:
+    """Return the path of a listing's page."""
+    if listing["sku"] in (".", ".."):  # these are dot segments in a URL path
+        return f"/listing/{listing['member']}/?sku={listing['sku']}"
+    return f"/listing/{listing['member']}/{quote(listing['sku'], safe='')}"
+
+
+def get_image_path(listing: Json, size: str = "small") -> str:
+    """Return the versioned local URL of a listing's first image, or "" if it has none."""
+    if not images.get_image_source(listing) or listing.get("proved"):  # forwarded listings are not stored here
+        return ""
+    path = get_listing_path(listing).replace("/listing/", "/picture/", 1)
+    return f"{path}{'&' if '?' in path else '?'}size={size}&v={images.get_image_version(listing)}"
+
+
+def get_hostname(url: str) -> str:
+    """Return a URL's hostname, to display next to external links."""
+    try:
+        return urlsplit(url).hostname or url
+    except ValueError:
+        return url
+
+
+def format_time_until(time_ms: int, now_ms: int) -> str:
+    """Format a future time: "in 3 days", "in 5 h", "in 12 min". Returns "" if it has passed."""
+    remaining_s = (time_ms - now_ms) // 1000
+    if remaining_s < 0:
+        return ""
+    if remaining_s < HOUR:
+        return _("in {number} min", number=max(1, remaining_s // MINUTE))
+    if remaining_s < 2 * DAY:
+        return _("in {number} h", number=remaining_s // HOUR)
+    return _("in {number} days", number=count(remaining_s // DAY))
+
+
+def layout_stacked_bar(parts: list[int], total: int) -> list[tuple[int, int]]:
+    """Return (start, width) of each part in thousandths of `total`."""
+    segments, start = [], 0
+    for part in parts:
+        width = 1000 * part // max(total, 1)
+        segments.append((start, width))
+        start += width
+    return segments
+
+
+def format_clock_time(moment: datetime) -> str:
+    """Format a time of day: "08:05"."""
+    return f"{moment:%H:%M}"
+
+
+def format_local_datetime(moment: datetime) -> str:
+    """Format a local date and time: "14 Mar 2027, 08:05"."""
+    return f"{i18n.format_date(moment)}, {moment:%H:%M}"
+
+
+def get_geo_uri(place: SearchLocation) -> str:
+    """Return a geo URI (RFC 5870), which opens a phone's map app."""
+    return f"geo:{','.join(trip_export.format_coordinates(place))}"
+
+
+FILTERS: dict[str, Callable[..., Any]] = {
+    "against": shopping_labels.describe_drawbacks,
+    "assured": format_optimality_gap,
+    "ago": format_age,
+    "ahead": format_time_until,
+    "amount": format_quantity,
+    "called": format_policy_name,
+    "clock": format_local_datetime,
+    "count": count,
+    "day": format_date,
+    "decimal": i18n.format_decimal,
+    "decision": format_decision_class,
+    "duration": governance_labels.format_duration,
+    "distance": format_distance,
+    "geo": get_geo_uri,
+    "host": get_hostname,
+    "hours_of": format_hours,
+    "hue": get_avatar_class,
+    "in_stock": format_stock,
+    "initial": get_initial,
+    "listing_path": get_listing_path,
+    "left_out": shopping_labels.describe_unfulfilled,
+    "order_lack": order_labels.get_unavailable_label,
+    "order_status": order_labels.get_status_label,
+    "order_waits": order_labels.get_next_action_label,
+    "parcel_state": order_labels.get_shipment_status_label,
+    "plain_amount": lambda minor, currency: format_minor(minor, currency).partition(" ")[0],
+    "mode": shopping_labels.get_mode_label,
+    "map_url": get_map_url,
+    "moment": format_datetime,
+    "opening_hours": opening_hours.format_opening_hours,
+    "payable": get_gross_price_minor,
+    "percent": format_percent,
+    "picture": get_image_path,
+    "price": format_price,
+    "reason": format_ranking_reason,
+    "sentence": i18n.translate_message,
+    "priced": localize_price,
+    "purchase": shopping_labels.format_offer_quantity,
+    "shares": layout_stacked_bar,
+    "timed": mark_up_times,
+    "standing": format_policy_value,
+    "status": format_member_status,
+    "taken": shopping_labels.format_item_quantity,
+    "time": format_clock_time,
+    "unit_price": format_unit_price,
+}

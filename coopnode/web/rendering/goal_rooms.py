@@ -1,0 +1,209 @@
+"""Template filters for goal rooms: labels, progress charts and scenario comparisons.
+
+A date entered by a user is the same calendar day for everyone, so unlike timestamps it is never converted to the
+viewer's time zone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from coopnode.common import i18n
+from coopnode.common.schemas import Json
+from coopnode.goal_rooms.notifications import PendingRoomAction, RoomNotificationKind
+from coopnode.protocol.goal_rooms.changes import GoalResult, RoomRole
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.orders import labels as order_labels
+
+_ = i18n._
+WIDTH, HEIGHT, PADDING = 1_000, 100, 8
+DAY_MS = 86_400_000
+MAX_CHARTED_ROWS = 4
+"""Only the last scenario rows are charted, since results usually come last."""
+
+
+# Labels
+
+
+def format_date(time_ms: int) -> str:
+    """Format a user-entered date: "14 Mar 2027"."""
+    return i18n.format_datetime(time_ms).partition(",")[0]
+
+
+def format_date_input(time_ms: int | None) -> str:
+    """Format a date for a date input: "2027-03-14", or "" for None."""
+    try:
+        return "" if time_ms is None else f"{datetime.fromtimestamp(time_ms / 1000, UTC):%Y-%m-%d}"
+    except (OverflowError, ValueError, OSError):
+        return ""
+
+
+def format_role(value: str) -> str:
+    """Return the label for a participant's role."""
+    labels = {
+        RoomRole.BUYER: _("buyer"),
+        RoomRole.SELLER: _("seller"),
+        RoomRole.EXPERT: _("expert"),
+        RoomRole.PARTNER: _("partner"),
+    }
+    return labels[RoomRole(value)]
+
+
+def format_result(value: str) -> str:
+    """Return the label for a goal's result."""
+    labels = {
+        GoalResult.REACHED: _("The goal is reached"),
+        GoalResult.PARTLY: _("The goal is partly reached"),
+        GoalResult.NOT_REACHED: _("The goal was not reached"),
+    }
+    return labels[GoalResult(value)]
+
+
+def format_pending_action(value: str) -> str:
+    """Return the label for the action a room is waiting for."""
+    labels = {
+        PendingRoomAction.SIGN: _("Sign the goal"),
+        PendingRoomAction.PROMISE: _("Take on a promise"),
+        PendingRoomAction.RENEWAL: _("Say what becomes of it"),
+    }
+    return labels.get(PendingRoomAction(value), value)
+
+
+def format_update(value: str) -> str:
+    """Return the label for a kind of room update."""
+    labels = {
+        RoomNotificationKind.INVITED: _("you are invited"),
+        RoomNotificationKind.REMOVED: _("you are not in it any more"),
+        RoomNotificationKind.PROPOSED: _("a new proposal"),
+        RoomNotificationKind.SIGNED: _("the goal is signed by all"),
+        RoomNotificationKind.PROMISED: _("a promise for you"),
+        RoomNotificationKind.TASK: _("a task for you"),
+        RoomNotificationKind.ISSUE: _("something is wrong"),
+        RoomNotificationKind.ORDER: _("an order"),
+        RoomNotificationKind.CHAT: _("new messages"),
+        RoomNotificationKind.CLOSED: _("the buyer has closed it"),
+        RoomNotificationKind.TESTIMONIAL: _("the buyer vouches for you"),
+        RoomNotificationKind.DUE: _("something is due"),
+        RoomNotificationKind.EXPIRING: _("something runs out soon"),
+        RoomNotificationKind.LINK: _("a new private link"),
+    }
+    return labels.get(RoomNotificationKind(value), value)
+
+
+def format_order_status(value: str) -> str:
+    """Return the label for an order status. Unknown statuses are returned unchanged."""
+    return order_labels.get_status_label(value) if value in set(OrderStatus) else value
+
+
+def format_hours(minutes: int) -> str:
+    """Format minutes as hours: "1.5"."""
+    return i18n.format_decimal(f"{minutes / 60:.2f}".rstrip("0").rstrip("."))
+
+
+def format_figure(value: str) -> str:
+    """Format a computed number, rounded to two decimals if its magnitude is at least 1."""
+    rounded = f"{float(value):.2f}".rstrip("0").rstrip(".") if "." in value and abs(float(value)) >= 1 else value
+    return i18n.format_decimal(rounded)
+
+
+def format_range(row: Json) -> str:
+    """Format the low-to-high range of a scenario row, or "" if it is a single number."""
+    bounds = sorted((row["low"], row["high"]), key=float)
+    return "" if bounds[0] == bounds[1] else f"{format_figure(bounds[0])} … {format_figure(bounds[1])}"
+
+
+# Progress charts
+
+
+def build_progress_chart(measure: Json, created_at_ms: int) -> Json:
+    """Return a measure's progress (0 to 100, or None) and SVG paths for its plan and readings."""
+    points = [(reading["on_ms"] or reading["at_ms"], float(reading["value"])) for reading in measure["readings"]]
+    target = float(measure["to"])
+    baseline = float(measure["from"]) if measure["from"] is not None else points[0][1] if points else target
+    current = points[-1][1] if points else baseline
+    percent = (
+        None if baseline == target else round(max(0.0, min(1.0, (current - baseline) / (target - baseline))) * 100)
+    )
+    start_ms = min([created_at_ms, *(at_ms for at_ms, _value in points)])
+    end_ms = max([measure["by_ms"] or 0, start_ms + DAY_MS, *(at_ms for at_ms, _value in points)])
+    values = [baseline, target, *(value for _at_ms, value in points)]
+    lowest, highest = min(values), max(values)
+
+    def to_xy(time_ms: int, value: float) -> str:
+        x = WIDTH * (time_ms - start_ms) / (end_ms - start_ms)
+        y = HEIGHT - PADDING - (HEIGHT - 2 * PADDING) * (value - lowest) / ((highest - lowest) or 1)
+        return f"{x:.0f} {y:.1f}"
+
+    plan = [to_xy(start_ms, baseline), to_xy(measure["by_ms"] or end_ms, target)]
+    return {
+        "far": percent,
+        "plan": "M" + "L".join(plan),
+        "line": "M" + "L".join(to_xy(*point) for point in points) if points else "",
+        "dots": "".join(f"M{to_xy(*point)}h0" for point in points),
+        "start_ms": start_ms,
+        "end_ms": end_ms,
+    }
+
+
+# Scenarios
+
+
+def compare_scenarios(scenarios: Sequence[Json]) -> list[Json]:
+    """Return every row name with one cell per scenario, or None where a scenario lacks the row."""
+    names: dict[str, str] = {}
+    for scenario in scenarios:
+        for row in scenario["rows"]:
+            names.setdefault(row["name"].casefold(), row["name"])
+    rows_by_scenario = [{row["name"].casefold(): row for row in scenario["rows"]} for scenario in scenarios]
+    return [{"name": name, "cells": [rows.get(key) for rows in rows_by_scenario]} for key, name in names.items()]
+
+
+def build_scenario_charts(lines: Sequence[Json]) -> list[Json]:
+    """Lay out the last computed rows as bars showing likely values and ranges."""
+    charts = []
+    for line in lines:
+        valued_cells = [cell for cell in line["cells"] if cell is not None and cell["likely"] is not None]
+        if any(cell["is_formula"] for cell in valued_cells):
+            charts.append({"name": line["name"], "bars": _build_bars(line["cells"], valued_cells)})
+    return charts[-MAX_CHARTED_ROWS:]
+
+
+def _build_bars(cells: Sequence[Json | None], valued_cells: Sequence[Json]) -> list[Json | None]:
+    # Halve the values so that the difference between extreme floats does not overflow.
+    values = [0.0, *(float(cell[column]) / 2 for cell in valued_cells for column in ("low", "likely", "high"))]
+    lowest, extent = min(values), (max(values) - min(values)) or 1.0
+
+    def span(start: float, end: float) -> Json:
+        first, last = sorted(round(WIDTH * ((value / 2 - lowest) / extent)) for value in (start, end))
+        return {"x": first, "wide": max(4, last - first)}
+
+    return [
+        None
+        if cell is None or cell["likely"] is None
+        else {
+            "likely": cell["likely"],
+            "bar": span(0.0, float(cell["likely"])),
+            "range": span(float(cell["low"]), float(cell["high"])),
+        }
+        for cell in cells
+    ]
+
+
+FILTERS: dict[str, Callable[..., Any]] = {
+    "compared": compare_scenarios,
+    "course": build_progress_chart,
+    "date": format_date,
+    "decimal": i18n.format_decimal,
+    "drawn": build_scenario_charts,
+    "figure": format_figure,
+    "hours": format_hours,
+    "room_news": format_update,
+    "room_order": format_order_status,
+    "room_result": format_result,
+    "room_role": format_role,
+    "room_waits": format_pending_action,
+    "spread": format_range,
+    "typed_day": format_date_input,
+}

@@ -1,0 +1,79 @@
+"""Template filters for vote counts by round and for policy history charts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from coopnode.common import i18n
+from coopnode.common.schemas import Json
+
+_ = i18n._
+count = i18n.format_integer
+
+
+def format_ranked_votes(votes_e5: int) -> str:
+    """Format a vote count given in units of 1/100,000 of a vote: "4", "3.33"."""
+    integer, fraction = divmod(votes_e5, 100_000)
+    return (
+        i18n.format_decimal(f"{integer}.{fraction // 1000:02d}".rstrip("0").rstrip("."))
+        if fraction >= 1000
+        else count(integer)
+    )
+
+
+def build_rounds_table(tally: Json, options: list[str]) -> Json:
+    """Return a table with one column per counting round and one row per option.
+
+    Exhausted ranked ballots are in the last row.
+    """
+    columns, cells = [], []
+    for kind, affected, _, figures in tally["rounds"]:
+        names = ", ".join(options[option] for option in affected)
+        columns.append(_format_round(kind, names))
+        is_ranked = kind in ("first", "surplus", "excluded")
+        if kind == "runoff":  # has figures for the two finalists only
+            figures = [
+                figures[affected.index(option)] if option in affected else None for option in range(len(options))
+            ]
+        cells.append(
+            [
+                "" if figure is None else format_ranked_votes(figure) if is_ranked else count(figure)
+                for figure in figures
+            ]
+        )
+    rows = [
+        {"name": name, "cells": [column[index] for column in cells], "chosen": name in tally["chosen"]}
+        for index, name in enumerate(options)
+    ]
+    if cells and len(cells[0]) > len(options):
+        rows.append({"name": None, "cells": [column[-1] for column in cells], "chosen": False})
+    return {"columns": columns, "rows": rows}
+
+
+def _format_round(kind: str, names: str) -> str:
+    labels = {
+        "approvals": _("Approvals"),
+        "scores": _("Points"),
+        "runoff": _("Preferred by"),
+        "first": _("First choices"),
+        "surplus": _("Surplus of {names} passed on", names=names),
+        "excluded": _("{names} excluded", names=names),
+    }
+    return labels.get(kind, kind)
+
+
+def build_step_chart(history: list[Json], now_ms: int) -> Json:
+    """Return an SVG path for a value's history as a step chart in a 1000 by 100 box, and the maximum value."""
+    max_value = max(1, *(entry["value"] for entry in history))
+    first_ms = history[0]["since_ms"]
+    span_ms = max(1, now_ms - first_ms)
+    path = ""
+    for entry in history:
+        x = 1000 * (entry["since_ms"] - first_ms) // span_ms
+        y = 100 - 100 * entry["value"] // max_value
+        path += f"H{x}V{y}" if path else f"M0 {y}"
+    return {"path": f"{path}H1000", "greatest": max_value}
+
+
+FILTERS: dict[str, Callable[..., Any]] = {"stages": build_rounds_table, "steps": build_step_chart}

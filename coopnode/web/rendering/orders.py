@@ -1,0 +1,155 @@
+"""Template filters for carts and orders, in the buyer's terms.
+
+Protocol statuses are translated into what has happened and who needs to act next.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode.common import i18n, units
+from coopnode.common.schemas import Json
+from coopnode.sales.orders import quotes
+from coopnode.sales.orders.quotes import PICKUP_METHOD_NAME
+from coopnode.shopping.match_models import LineMatch, SellerOffer
+from coopnode.shopping.trips import ShoppingTrip
+
+_ = i18n._
+ngettext = i18n.ngettext
+_PRICE_TIER_LABEL = re.compile(r"(\d+) or more")
+STYLE_ACTION, STYLE_SUCCESS, STYLE_NEUTRAL, STYLE_WARNING = "open", "good", "", "wait"
+"""CSS classes of the status badge."""
+
+
+@dataclass(frozen=True, slots=True)
+class BuyerOrderStatus:
+    """An order's status as shown to the buyer."""
+
+    name: str
+    style: str
+    text: str
+
+
+def format_unavailable_reason(line: Json) -> str:
+    """Explain why a cart line cannot be supplied as requested."""
+    quantity = i18n.format_integer(line["packs"])
+    labels = {
+        quotes.UNKNOWN_SKU: _("Not for sale any more"),
+        quotes.NO_PRICE: _("The price is on request: ask the shop"),
+        quotes.SOLD_OUT: _("Sold out"),
+        quotes.LIMITED_STOCK: _("Only {number} left", number=quantity),
+        quotes.MINIMUM_QUANTITY: _("Sold from {number} on", number=quantity),
+        quotes.OTHER_CURRENCY: _("Sold in another currency: order it by itself"),
+    }
+    return labels.get(line["lacks"], str(line["lacks"]))
+
+
+def format_unit(unit: str) -> str:
+    """Return a unit's symbol, such as "kg", or "" for pieces."""
+    return units.get_unit_symbol(unit) if unit else ""
+
+
+def format_discount(text: str) -> str:
+    """Translate a price tier label. A seller's own discount text is returned unchanged."""
+    match = _PRICE_TIER_LABEL.fullmatch(text)
+    return _("less from {number} on", number=i18n.format_integer(int(match[1]))) if match else text
+
+
+def get_buyer_status(order: Json) -> BuyerOrderStatus:
+    """Return the order's status for display to the buyer."""
+    seller_name = order["member_name"]
+    if order["status"] in ("asked", "ordered") and any(message["tries"] for message in order["outgoing"]):
+        return BuyerOrderStatus(
+            _("waits for the shop"),
+            STYLE_WARNING,
+            _("The shop's node is away. Your order goes there by itself as soon as it is back."),
+        )
+    if order["waits_for_others"]:
+        return BuyerOrderStatus(
+            _("waits"), STYLE_NEUTRAL, _("It is ordered by itself as soon as all other shops have said yes.")
+        )
+    is_pickup = bool(order["delivery"]) and order["delivery"]["way"] == "fetch"
+    statuses = {
+        "asked": BuyerOrderStatus(_("asked"), STYLE_NEUTRAL, _("The shop works out the price. That takes a moment.")),
+        "quoted": BuyerOrderStatus(
+            _("your turn"), STYLE_ACTION, _("It is not quite as you saw it. Say whether you want it like this.")
+        ),
+        "ordered": BuyerOrderStatus(_("ordered"), STYLE_NEUTRAL, _("The shop has your order and will say yes or no.")),
+        "accepted": BuyerOrderStatus(_("accepted"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=is_pickup)),
+        "sent": _get_shipped_status(order),
+        "received": BuyerOrderStatus(_("received"), STYLE_SUCCESS, _("You have got everything.")),
+        "completed": BuyerOrderStatus(_("completed"), STYLE_SUCCESS, _("This order is finished.")),
+        "refused": BuyerOrderStatus(
+            _("not possible"), STYLE_WARNING, _("{name} cannot sell you this now.", name=seller_name)
+        ),
+        "cancelled": BuyerOrderStatus(
+            _("called off"), STYLE_WARNING, _("Nothing will come, and there is nothing to pay.")
+        ),
+    }
+    return statuses[order["status"]]
+
+
+def _get_shipped_status(order: Json) -> BuyerOrderStatus:
+    """Return the status of an order that has shipped or is ready for pickup."""
+    if not any(shipment["state"] == "ready" and not shipment["received"] for shipment in order["parcels"]):
+        return BuyerOrderStatus(_("on its way"), STYLE_SUCCESS, _("Everything is on its way to you."))
+    if order["fetched_by"]:
+        return BuyerOrderStatus(_("ready"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=False))
+    return BuyerOrderStatus(_("ready"), STYLE_ACTION, _("You can fetch it now."))
+
+
+def _describe_next_step(order: Json, *, is_pickup: bool) -> str:
+    """Describe what happens next with an accepted order."""
+    if order["fetched_by"] == order["member"]:
+        return _("{name} brings it to you.", name=order["member_name"])
+    if order["fetched_by"]:
+        return _("{name} fetches it there and brings it to you.", name=order["fetched_by_name"])
+    if order["pickups"]:
+        return _("It is fetched from all shops and comes to you together.")
+    if is_pickup:
+        return _("The shop puts it together. Here you see when you can fetch it.")
+    return _("The shop puts it together and sends it.")
+
+
+# Add-to-cart forms
+
+
+def get_list_cart_fields(matches: Sequence[LineMatch]) -> list[tuple[str, str]]:
+    """Return the form fields that add the cheapest offer for each list line to the cart."""
+    offers = (match.cheapest_product.best_offer for match in matches if match.cheapest_product is not None)
+    return [("add", _format_cart_item(offer, offer.quantity)) for offer in offers if offer.cost_minor is not None]
+
+
+def get_plan_cart_fields(plan: ShoppingTrip) -> list[tuple[str, str]]:
+    """Return the form fields that add a plan's items to the cart, with the planned shipping or pickup."""
+    shipping_fields = [
+        ("way", f"{shipment.seller.member}:{shipment.shipping_terms.name}") for shipment in plan.deliveries
+    ]
+    shipping_sellers = {shipment.seller.member for shipment in plan.deliveries}
+    shipping_fields += [
+        ("way", f"{visit.seller.member}:{PICKUP_METHOD_NAME}")
+        for visit in plan.visits
+        if visit.seller.member not in shipping_sellers
+    ]
+    items = [item for visit in plan.visits for item in visit.items]
+    items += [item for shipment in plan.deliveries for item in shipment.items]
+    return [*shipping_fields, *(("add", _format_cart_item(item.offer, item.quantity)) for item in items)]
+
+
+def _format_cart_item(offer: SellerOffer, quantity: int) -> str:
+    if offer.pack.bulk_unit_size:  # a plan may use fractions of loose goods, but orders need whole units
+        quantity = -(-offer.pack.size * quantity // offer.pack.bulk_unit_size)
+    return f"{offer.listing['member']}:{quantity}:{offer.listing['sku']}"
+
+
+FILTERS: dict[str, Callable[..., Any]] = {
+    "discount": format_discount,
+    "fields_of_list": get_list_cart_fields,
+    "fields_of_plan": get_plan_cart_fields,
+    "lacking": format_unavailable_reason,
+    "state": get_buyer_status,
+    "unit_sign": format_unit,
+}

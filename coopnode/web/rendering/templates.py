@@ -1,0 +1,206 @@
+"""Template rendering: one database snapshot per page, in the visitor's language.
+
+Pages load no third-party resources and work without JavaScript. All user-supplied text is sanitized and autoescaped.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import cache
+from importlib import resources
+from typing import Any
+from urllib.parse import quote
+
+import jinja2
+from aiohttp import web
+from markupsafe import Markup
+
+import coopnode
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common import i18n
+from coopnode.common.schemas import Json
+from coopnode.governance.alerts import get_alerts
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.orders.transitions import OrderSide
+from coopnode.sales.discounts.pricing import MemberPrices
+from coopnode.storage import Transaction
+from coopnode.storage.tables.orders import OrderFilter
+from coopnode.treasury import sponsors
+from coopnode.web.middleware import sessions
+from coopnode.web.rendering import filters, goal_rooms, governance, orders, treasury
+from coopnode.web.shop import json_ld
+
+DEFAULT_CSP = (
+    "default-src 'none'; style-src 'self'; img-src 'self'; script-src 'self'; form-action 'self'; base-uri 'none'; "
+    "frame-ancestors 'none'"
+)
+ADMIN_CSP = f"{DEFAULT_CSP}; connect-src 'self'"
+"""CSP for admin pages, where a script may autosave forms."""
+CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Sequence)
+"""Response key that marks a response as cacheable and holds the ages for its placeholders."""
+LANGUAGE_COOKIE = "language"
+CART_PATH = "/basket"
+ContextBuilder = Callable[[Transaction, CatalogReader], Json]
+
+
+@dataclass(frozen=True, slots=True)
+class PageVisitor:
+    """The parts of a request that affect how a page is rendered."""
+
+    path: str = "/"
+    """The current URL, used as a return address."""
+    session_token: str = ""
+    """The session cookie's value, not yet validated."""
+
+
+def get_request_language(request: web.Request) -> str:
+    """Return the language from the visitor's cookie, falling back to Accept-Language."""
+    chosen = i18n.find_supported_locale([request.cookies.get(LANGUAGE_COOKIE, "")])
+    return chosen or i18n.negotiate_locale(request.headers.get("Accept-Language", ""))
+
+
+def get_cart_cookie_name(member_id: bytes) -> str:
+    """Return the name of the cart cookie, which is scoped to `CART_PATH`."""
+    return f"basket_{member_id.hex()[:12]}"
+
+
+def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:
+    """Return the visitor who sent the request."""
+    path = request.rel_url.raw_path_qs if request.method in ("GET", "HEAD") else "/"
+    return PageVisitor(path, request.cookies.get(sessions.get_session_cookie_name(node.context.member_id), ""))
+
+
+def _create_jinja_environment() -> jinja2.Environment:
+    jinja_env = jinja2.Environment(
+        loader=jinja2.PackageLoader("coopnode.web"),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        finalize=filters.sanitize_output,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    jinja_env.filters.update(
+        {**filters.FILTERS, **governance.FILTERS, **orders.FILTERS, **treasury.FILTERS, **goal_rooms.FILTERS}
+    )
+    jinja_env.tests["quota"] = lambda name: name.startswith("quota_")
+    jinja_env.tests["pictured"] = filters.get_image_path
+    jinja_env.tests["web"] = lambda text: text.startswith(("https://", "http://"))
+    jinja_env.globals.update(
+        version=coopnode.__version__,
+        languages=i18n.LANGUAGES,
+        static=get_static_url,
+        product_data=render_product_json_ld,
+        member_data=render_member_json_ld,
+        _=filters.translate_html,
+        ngettext=filters.translate_html_plural,
+        say=i18n._,
+        link=filters.render_link,
+        money=filters.format_money,
+    )
+    return jinja_env
+
+
+def render_product_json_ld(listings: Sequence[Json], site_url: str) -> Markup:
+    """Render the JSON-LD for a product and its offers."""
+    return _render_json_ld(json_ld.build_product(listings, site_url))
+
+
+def render_member_json_ld(member: Json, coop: str, site_url: str) -> Markup:
+    """Render the JSON-LD for a member."""
+    return _render_json_ld(json_ld.build_organization(member, site_url, coop=coop))
+
+
+def _render_json_ld(value: Json) -> Markup:
+    # Use JSON escapes for characters that could garble the surrounding HTML source.
+    return Markup(filters.escape_unsafe_json(json_ld.render_script_tag(value)))  # noqa: S704
+
+
+@cache
+def get_static_url(name: str) -> str:
+    """Return a static file's URL. It includes a content hash, so browsers can cache it indefinitely."""
+    return f"/static/{name}?v={hashlib.sha256(read_static_file(name)).hexdigest()[:12]}"
+
+
+def read_static_file(name: str) -> bytes:
+    """Return the contents of a static file."""
+    return (resources.files("coopnode.web") / "static" / name).read_bytes()
+
+
+_TEMPLATES = _create_jinja_environment()
+
+
+async def render_page(
+    node: NodeRuntime,
+    cache: CatalogCache,
+    request: web.Request,
+    template: str,
+    build: ContextBuilder,
+    *,
+    status: int = 200,
+    cacheable: bool = False,
+) -> web.Response:
+    """Render a template from one database snapshot, or the setup page if there is no co-op yet.
+
+    Set `cacheable` if the page depends only on the database.
+    """
+    visitor = get_visitor(request, node)
+    membership = node.context.membership
+    if membership is None:
+        return _render_html(visitor, 200, "no_coop.html", node=node.context.config.name)
+
+    def render(tx: Transaction) -> web.Response:
+        session = (
+            sessions.find_session(tx, visitor.session_token, node.context.env.now_ms())
+            if visitor.session_token
+            else None
+        )
+        # Member prices are confidential, so they are loaded only for a logged-in member.
+        catalog = CatalogReader(tx, node.context, cache, None if session is None else MemberPrices(tx, node.context))
+        common = {
+            "coop": membership.roster.name,
+            "node": node.context.config.name,
+            "site": node.context.config.public_url.rstrip("/") or node.url,
+            "me": node.context.member_id.hex(),
+            "now_ms": node.context.env.now_ms(),
+            "alarms": get_alerts(tx, node.context),
+            "pictures": node.context.config.pictures,
+            "sponsor": sponsors.get_current_sponsor(tx, node.context, catalog),
+            "owner": session is not None,
+            "orders_waiting": 0
+            if session is None
+            else tx.orders.count(OrderFilter(OrderSide.SELLER, needs_action=True)),
+            "form_token": "" if session is None else sessions.get_csrf_token(visitor.session_token),
+        }
+        return _render_html(visitor, status, template, **common, **build(tx, catalog))
+
+    response = await node.read(render)
+    if cacheable:
+        response[CACHEABLE_AGES_KEY] = ()
+    return response
+
+
+def render_error_page(status: int, message: str) -> web.Response:
+    """Render an error page. Needs neither the database nor a co-op."""
+    return _render_html(PageVisitor(), status, "failure.html", code=status, sentence=i18n.translate_message(message))
+
+
+def render_locked_page(prefix: str, error_message: str) -> web.Response:
+    """Render the passphrase prompt for a locked tenant mounted at `prefix`."""
+    return _render_html(
+        PageVisitor(), 403 if error_message else 503, "locked.html", prefix=prefix, trouble=error_message
+    )
+
+
+def _render_html(visitor: PageVisitor, status: int, template: str, **values: Any) -> web.Response:
+    common = {"owner": False, "language": i18n.get_locale(), "back": quote(visitor.path, safe="")}
+    text = _TEMPLATES.get_template(template).render({**common, **values})
+    # Pages vary by visitor, so shared caches must not store them.
+    headers = {
+        "Cache-Control": "private, no-cache",
+        "Vary": "Accept-Language, Cookie",
+        # Not no-referrer: browsers would then hide the origin of our own form posts.
+        "Referrer-Policy": "same-origin",
+    }
+    return web.Response(text=text, status=status, content_type="text/html", headers=headers)

@@ -1,0 +1,1 @@
+"""Request logic shared by the API and the pages."""

@@ -1,0 +1,193 @@
+"""Checkout service for the web pages and API: cart estimates, order placement and guest limits.
+
+Guests are anonymous, and each order reserves stock and creates work for a seller. Checkouts are therefore limited per
+client and, by a setting, per node. Goal rooms opened by guests count toward the same limits; actions in a room are
+limited per guest.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from aiohttp import web
+
+from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import NodeError
+from coopnode.common.schemas import Json
+from coopnode.core.post_commit import PostCommit
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.orders.transitions import OrderStatus
+from coopnode.sales.cart import checkout, estimate
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.cart.models import ShoppingCart, StorefrontReferral
+from coopnode.sales.orders import buyer
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.orders.views import serialize_money
+from coopnode.sales.schemas import SellerOrderInput
+from coopnode.sales.shipping import consolidation
+from coopnode.storage import Transaction
+from coopnode.storage.tables.goal_rooms import RoomGuestRow
+from coopnode.web.middleware.rate_limit import ClientRateLimiter, get_client_key
+
+MAX_CHECKOUTS_PER_HOUR = 10
+"""Limit per client."""
+MAX_ROOM_ACTIONS_PER_MINUTE = 30
+"""Limit per guest. This node signs each action and sends it to all participants."""
+HOUR_MS = 3_600_000
+_MINUTES_PER_HOUR = 60
+"""Slowing the limiter's clock by this factor turns its per-minute limit into a per-hour limit."""
+SELLER_WAIT_MS, POLL_INTERVAL_S = 4_000, 0.1
+"""How long checkout waits for sellers to respond. Most do within a second."""
+AWAITING_SELLER = (OrderStatus.REQUESTED, OrderStatus.ORDERED)
+"""Statuses in which the seller's node must respond."""
+
+
+class CheckoutService:
+    """Estimates carts and places orders for a node's visitors."""
+
+    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
+        self._node = node
+        self._cache = cache
+        self._checkout_limiter = ClientRateLimiter(MAX_CHECKOUTS_PER_HOUR)
+        self._action_limiter = ClientRateLimiter(MAX_ROOM_ACTIONS_PER_MINUTE)
+
+    @property
+    def accepts_guests(self) -> bool:
+        """Whether guests may order here."""
+        return self._node.context.config.guests_an_hour > 0
+
+    def estimate_cart(
+        self, tx: Transaction, catalog: CatalogReader, cart: ShoppingCart, location: SearchLocation | None
+    ) -> Json:
+        """Return a cart's cost per seller and in total, at the prices that `catalog` shows."""
+        destination = build_destination(cart.country, location)
+        parts = estimate.estimate_cart(tx, self._node.context, cart, destination, for_member=catalog.is_personalized)
+        pickup_route = consolidation.find_best_consolidation(
+            tx, self._node.context, parts, destination, dict(self._node.indexer.locations)
+        )
+        if pickup_route is not None and cart.consolidate:
+            parts = consolidation.apply_consolidation(parts, pickup_route)
+        totals = Counter(estimate.sum_by_currency(parts))
+        if pickup_route is not None and cart.consolidate:
+            totals[pickup_route.route.terms.currency] += pickup_route.route.cost_minor
+        return {
+            "parts": [estimate.serialize_estimate(part, catalog) for part in parts],
+            "tour": None if pickup_route is None else consolidation.serialize_consolidation(pickup_route, catalog),
+            "totals": [serialize_money(minor, currency) for currency, minor in totals.items()],
+        }
+
+    async def place_orders(
+        self,
+        request: web.Request,
+        access_token: str,
+        seller_orders: Sequence[SellerOrderDraft],
+        customer: Mapping[str, Any],
+        destination: Mapping[str, Any],
+        *,
+        seat: int = buyer.GUEST_SEAT,
+    ) -> None:
+        """Send an order to each seller and wait briefly for their responses.
+
+        Raises NodeError if a guest limit is reached, or InvalidInputError.
+        """
+        node = self._node
+        already_placed = await node.read(
+            lambda tx: bool(tx.orders.list_by_cart(checkout.hash_access_token(access_token)))
+        )
+        if not already_placed and seat == buyer.GUEST_SEAT:
+            await self._check_checkout_limit(request)
+
+        def place(tx: Transaction) -> tuple[bool, PostCommit]:
+            return checkout.check_out(tx, node.context, access_token, seller_orders, customer, destination, seat=seat)
+
+        if not already_placed and await node.run_action(place):
+            await self._wait_for_sellers(access_token)
+
+    async def check_room_limit(self, request: web.Request) -> None:
+        """Apply the guest checkout limits to opening a goal room or inviting a member."""
+        await self._check_guest_limits(
+            request,
+            "This node opens no goal rooms for guests. Other members' nodes do.",
+            "Many have asked from here within an hour. Come back later, and send it again.",
+        )
+
+    def check_action_limit(self, guest: RoomGuestRow) -> None:
+        """Rate limit a guest's goal room actions, across web pages and API."""
+        now_ms = self._node.context.env.monotonic_ms()
+        if self._action_limiter.acquire(f"{guest.room_id.hex()} {guest.seat}", now_ms).wait_ms:
+            raise NodeError("That was much at once. Wait a minute, and send it again.", status=429, problem="slow")
+
+    async def _is_within_limits(self, request: web.Request) -> bool:
+        node = self._node
+        since_ms = node.context.env.now_ms() - HOUR_MS
+        recent_count = await node.read(
+            lambda tx: tx.orders.count_guest_checkouts(since_ms) + tx.goal_rooms.count_guest_rooms(since_ms)
+        )
+        client, now_ms = get_client_key(request), node.context.env.monotonic_ms() // _MINUTES_PER_HOUR
+        return recent_count < node.context.config.guests_an_hour and not (
+            client and self._checkout_limiter.acquire(client, now_ms).wait_ms
+        )
+
+    async def _check_checkout_limit(self, request: web.Request) -> None:
+        await self._check_guest_limits(
+            request,
+            "This node takes no orders of guests. Other members' nodes do.",
+            "Many orders have been sent from here within an hour. Come back later: your basket stays as it is.",
+        )
+
+    async def _check_guest_limits(self, request: web.Request, disabled_message: str, limit_message: str) -> None:
+        if not self.accepts_guests:
+            raise NodeError(disabled_message, status=404, problem="no_guests")
+        if not await self._is_within_limits(request):
+            raise NodeError(limit_message, status=429, problem="too_many_orders")
+
+    async def _wait_for_sellers(self, access_token: str) -> None:
+        """Wait until every seller has responded or is known to be offline, up to `SELLER_WAIT_MS`."""
+        node = self._node
+        deadline_ms = node.context.env.monotonic_ms() + SELLER_WAIT_MS
+        while node.context.env.monotonic_ms() < deadline_ms:
+            if not await node.read(_is_response_expected, access_token):
+                return
+            await asyncio.sleep(POLL_INTERVAL_S)
+
+
+def _is_response_expected(tx: Transaction, access_token: str) -> bool:
+    """Return whether a seller's response could arrive at any moment."""
+    thread_ids = [
+        order.thread_id for order in checkout.list_checkout_orders(tx, access_token) if order.status in AWAITING_SELLER
+    ]
+    return any(
+        not any(message.attempts for message in tx.messages.list_unacknowledged(thread_id)) for thread_id in thread_ids
+    )
+
+
+def build_destination(country: str, location: SearchLocation | None) -> dict[str, Any]:
+    """Return the approximate destination that sellers see before an order is placed."""
+    destination: dict[str, Any] = {"country": country} if country else {}
+    if location is not None:
+        # 0.01 degrees is about 1 km: enough to price shipping without revealing the address.
+        destination["place"] = {
+            "lat_e7": _coarsen_degrees(location.lat_e7),
+            "lon_e7": _coarsen_degrees(location.lon_e7),
+        }
+    return destination
+
+
+def _coarsen_degrees(degrees_e7: int) -> int:
+    return round(degrees_e7 / 100_000) * 100_000
+
+
+def to_seller_order(order: SellerOrderInput) -> SellerOrderDraft:
+    """Convert one order of a checkout request to the internal format."""
+    price_limit = None
+    if order.most is not None:
+        fetched_by = bytes.fromhex(order.fetched_by) if order.fetched_by else None
+        price_limit = PriceLimit(order.most.minor, order.most.currency, order.way, fetched_by)
+    items = tuple((item.sku, item.packs) for item in order.items)
+    stops = tuple((bytes.fromhex(stop.member), stop.grams) for stop in order.stops)
+    via = None if order.via is None else StorefrontReferral(bytes.fromhex(order.via.member), order.via.storefront)
+    return SellerOrderDraft(bytes.fromhex(order.member), items, price_limit, stops, via)

@@ -1,0 +1,237 @@
+"""Listing lookups, from the local database or forwarded to another node.
+
+A full replica answers everything itself. A partial replica forwards queries that touch a catalog it does not store,
+verifies the proofs, and notes the origin in the response. Forwarded results replace the local ones; the two are not
+merged. Buyers are never redirected or shown unverified data.
+"""
+
+from __future__ import annotations
+
+from coopnode.catalog.proofs import RecordProver
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.node.runtime import NodeRuntime
+from coopnode.p2p.query_forwarding import ForwardedResult
+from coopnode.protocol.catalog import proved_records, records
+from coopnode.protocol.catalog.proved_records import ProvedRecord
+from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.errors import ProtocolError
+from coopnode.storage import Transaction
+
+UNREACHABLE_MESSAGE = "No node that keeps it could be reached now. Try again later."
+
+
+async def is_partial_replica(node: NodeRuntime, cache: CatalogCache) -> bool:
+    """Return whether any member's listings are not stored here."""
+    if node.context.scope.replica is ReplicaMode.FULL:
+        return False
+    return await node.read(lambda tx: bool(CatalogReader(tx, node.context, cache).get_coverage()["not_kept"]))
+
+
+async def search_remote(node: NodeRuntime, cache: CatalogCache, text: str, limit: int, offset: int) -> Json | None:
+    """Search on another node. Returns None if local data suffices or no node answered."""
+    if not await is_partial_replica(node, cache):
+        return None
+    forwarded = await node.forwarder.search(text, limit, offset)
+    if forwarded is None:
+        return None
+
+    def build(tx: Transaction) -> Json:
+        catalog = CatalogReader(tx, node.context, cache)
+        return {
+            "total": forwarded.total,
+            "limit": limit,
+            "offset": offset,
+            "listings": format_forwarded_listings(catalog, forwarded),
+            "coverage": catalog.get_coverage(),
+            **describe_origin(node, catalog, forwarded, single=False),
+        }
+
+    return await node.read(build)
+
+
+async def fetch_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str) -> Json | None:
+    """Fetch a listing from another node. Returns None if it is stored here or no node answered.
+
+    Raises NotFoundError if a proof shows that the seller's signed catalog does not contain it.
+    """
+    if not await _is_remote_listing(node, cache, member_id, sku):
+        return None
+    forwarded = await node.forwarder.fetch_listing(member_id, sku)
+    if forwarded is None:
+        return None
+
+    def build(tx: Transaction) -> Json:
+        catalog = CatalogReader(tx, node.context, cache)
+        listings = format_forwarded_listings(catalog, forwarded)
+        if not listings:
+            raise NotFoundError(
+                f"This member has no such article: the node of {catalog.get_member_name(forwarded.member_id)} "
+                "has proved it "
+                "by the member's signed catalogue."
+            )
+        return listings[0] | describe_origin(node, catalog, forwarded, single=True)
+
+    return await node.read(build)
+
+
+async def search_with_proofs(
+    node: NodeRuntime, cache: CatalogCache, text: str, limit: int, offset: int, *, allow_forwarding: bool = True
+) -> bytes:
+    """Search locally or remotely and return a bundle of records with proofs."""
+    if allow_forwarding and await is_partial_replica(node, cache):
+        forwarded = await node.forwarder.search(text, limit, offset)
+        if forwarded is not None:
+            return proved_records.encode_proved_records(forwarded.total, _get_forwarded_rows(forwarded))
+
+    def build(tx: Transaction) -> bytes:
+        results = node.indexer.search(text, limit, offset)
+        return proved_records.encode_proved_records(
+            results.total, RecordProver(tx).prove_listings((hit.member_id, hit.sku) for hit in results.hits)
+        )
+
+    return await node.read(build)
+
+
+async def get_listing_bundle(
+    node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str, *, allow_forwarding: bool = True
+) -> bytes:
+    """Return the proof bundle of a listing, which may be a proof of absence. Raises NotFoundError."""
+    return proved_records.encode_proved_records(
+        1, await _get_proved_rows(node, cache, member_id, sku, allow_forwarding=allow_forwarding)
+    )
+
+
+async def get_offer_rows(
+    node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str, *, allow_forwarding: bool = True
+) -> list[ProvedRecord]:
+    """Return the records of an offer proof from local or remote data. Raises NotFoundError."""
+    rows = await _get_proved_rows(node, cache, member_id, sku, allow_forwarding=allow_forwarding)
+    profile = await node.read(lambda tx: RecordProver(tx).prove_profile(member_id))
+    return rows if profile is None else [*rows, profile]
+
+
+async def _get_proved_rows(
+    node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str, *, allow_forwarding: bool
+) -> list[ProvedRecord]:
+    if allow_forwarding and await _is_remote_listing(node, cache, member_id, sku):
+        forwarded = await node.forwarder.fetch_listing(member_id, sku)
+        if forwarded is None:
+            raise _unreachable_error(node)
+        return _get_forwarded_rows(forwarded)
+    rows = await node.read(lambda tx: RecordProver(tx).prove_listing(member_id, sku))
+    if rows is None:
+        raise NotFoundError("Nothing is kept here that could prove whether this member has such an article.")
+    return rows
+
+
+def search_local(node: NodeRuntime, catalog: CatalogReader, text: str, limit: int, offset: int) -> Json:
+    """Search the locally stored listings."""
+    results = catalog.build_search_page(node.indexer.search(text, limit, offset), limit, offset)
+    return {**results, "passed_on": None, "note": get_partial_replica_note(node, catalog)}
+
+
+def get_partial_replica_note(node: NodeRuntime, catalog: CatalogReader) -> str:
+    """Return a notice if only some catalogs are stored here, otherwise ""."""
+    if not catalog.get_coverage()["not_kept"]:
+        return ""
+    return f"{_describe_replica(node)} {_('This is what is here.')}"
+
+
+def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Json:
+    """Return a locally stored listing. Raises NotFoundError, or NodeError if it may exist on another node."""
+    listing = catalog.get_listing(member_id, sku)
+    if catalog.is_remote(member_id):
+        if listing is None:
+            raise NodeError(
+                f"This member's catalogue is not kept here. {UNREACHABLE_MESSAGE}", status=503, problem="elsewhere"
+            )
+        # Without the note, data that is not replicated (such as stock) would look as if the seller never published it.
+        return listing | {
+            "passed_on": None,
+            "note": _("Only a part of this member's catalogue is kept here: this is it."),
+        }
+    if listing is None:
+        raise NotFoundError("This member has no such article, as far as is known here.")
+    return listing
+
+
+async def _is_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id: bytes, sku: str) -> bool:
+    """Return whether the listing could exist but is not stored on this node."""
+    membership = node.context.membership
+    if (
+        node.context.scope.replica is ReplicaMode.FULL
+        or membership is None
+        or not membership.roster.can_sell(member_id)
+    ):
+        return False
+    try:
+        records.make_listing_key(sku)
+    except ProtocolError:
+        return False
+    return await node.read(lambda tx: CatalogReader(tx, node.context, cache).is_remote(member_id))
+
+
+def _unreachable_error(node: NodeRuntime) -> NodeError:
+    return NodeError(f"{_describe_replica(node)} {UNREACHABLE_MESSAGE}", status=503, problem="elsewhere")
+
+
+def _describe_replica(node: NodeRuntime) -> str:
+    """Describe which catalogs this node stores."""
+    name = node.context.config.name
+    if node.context.scope.replica is ReplicaMode.LIGHT:
+        return _("The node of {name} keeps no other member's catalogue.", name=name)
+    return _("The node of {name} keeps only a part of the catalogues.", name=name)
+
+
+def format_forwarded_listings(catalog: CatalogReader, forwarded: ForwardedResult) -> list[Json]:
+    """Convert another node's results to the listing format shown to buyers."""
+    listings = []
+    for result in forwarded.listings:
+        value = result.listing.value
+        listing = (
+            None
+            if value is None
+            else catalog.decode_listing(result.listing.head, result.sku, value, result.stock.value)
+        )
+        if listing is not None:
+            listings.append(listing | {"proved": True, "behind": result.is_stale})
+    return listings
+
+
+def describe_origin(node: NodeRuntime, catalog: CatalogReader, forwarded: ForwardedResult, *, single: bool) -> Json:
+    """Return the `passed_on` and `note` fields that explain where forwarded results came from."""
+    name = catalog.get_member_name(forwarded.member_id)
+    if not single:
+        explanation = _(
+            "These results come from the node of {name}, and each record was checked here against what its seller has "
+            "signed. That nothing is missing cannot be proved.",
+            name=name,
+        )
+    else:
+        explanation = _(
+            "This article comes from the node of {name}, and it was checked here against what its seller has signed.",
+            name=name,
+        )
+    note = f"{_describe_replica(node)} {explanation}"
+    if forwarded.stale_count:
+        note += " " + _(
+            "{number} of what is shown is older than the seller's latest word.", number=forwarded.stale_count
+        )
+    if forwarded.rejections:
+        note += " " + _("{number} could not be proved and is left out.", number=len(forwarded.rejections))
+    return {
+        "passed_on": {
+            "member": forwarded.member_id.hex(),
+            "name": name,
+            "dropped": len(forwarded.rejections),
+            "behind": forwarded.stale_count,
+        },
+        "note": note,
+    }
+
+
+def _get_forwarded_rows(forwarded: ForwardedResult) -> list[ProvedRecord]:
+    return [row for result in forwarded.listings for row in (result.listing, result.stock)]

@@ -1,0 +1,68 @@
+"""Builds state, offer and testimonial proofs for clients that trust no node.
+
+A state proof involves dozens of signatures and is the same for everyone, so it is cached until the next block.
+"""
+
+from __future__ import annotations
+
+from coopnode.catalog.queries import CatalogCache
+from coopnode.common.errors import NotFoundError
+from coopnode.core.consensus import state_proofs
+from coopnode.core.membership import CoopMembership
+from coopnode.goal_rooms import testimonials
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.goal_rooms import testimonial as room_testimonial
+from coopnode.protocol.governance import offer_proof
+from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX
+from coopnode.protocol.messaging.messages import get_party_member_id
+from coopnode.web.services import listings
+
+MAX_CACHED_PROOFS = 100
+
+
+class ProofService:
+    """Builds the proofs that a node serves."""
+
+    def __init__(self, node: NodeRuntime, cache: CatalogCache) -> None:
+        self._node = node
+        self._cache = cache
+        self._state_proofs: dict[tuple[int, bytes, bytes], bytes] = {}
+        """State proofs by slot, key and identity statement."""
+
+    async def get_committed_membership(self) -> CoopMembership:
+        """Return the membership, read on the writer thread so that its block is already committed."""
+        return await self._node.write(lambda _: self._node.context.require_membership())
+
+    async def get_state_proof(self, membership: CoopMembership, key: bytes) -> bytes:
+        """Return a proof for one entry of the co-op state."""
+        identity = membership.identities.get(
+            key.removeprefix(MEMBER_PREFIX)
+        )  # the member's latest key may not be in a block yet
+        cache_key = membership.roster.slot, key, b"" if identity is None else identity.current.statement_id
+        if cache_key not in self._state_proofs:
+            body = await self._node.read(state_proofs.build_state_proof, membership, [key])
+            if len(self._state_proofs) >= MAX_CACHED_PROOFS:
+                self._state_proofs.clear()
+            self._state_proofs[cache_key] = body
+        return self._state_proofs[cache_key]
+
+    async def get_offer_proof(self, member_id: bytes, sku: str, *, allow_forwarding: bool = True) -> bytes:
+        """Return a listing with proofs for it and its seller. Raises NotFoundError."""
+        state_proof = await self.get_state_proof(await self.get_committed_membership(), MEMBER_PREFIX + member_id)
+        return offer_proof.encode_offer_proof(
+            await listings.get_offer_rows(self._node, self._cache, member_id, sku, allow_forwarding=allow_forwarding),
+            state_proof,
+        )
+
+    async def get_testimonial_proof(self, member_id: bytes, key: str) -> bytes:
+        """Return a published testimonial with a proof for its buyer. Raises NotFoundError."""
+        membership = await self.get_committed_membership()
+        testimonial = await self._node.read(
+            testimonials.find_testimonial, self._node.context, member_id, key.lower().encode()
+        )
+        if testimonial is None:
+            raise NotFoundError("This member shows no such reference, as far as is known here.")
+        return room_testimonial.encode_testimonial_proof(
+            testimonial.signed.to_bytes(),
+            await self.get_state_proof(membership, MEMBER_PREFIX + get_party_member_id(testimonial.buyer)),
+        )

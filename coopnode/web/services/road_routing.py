@@ -1,0 +1,39 @@
+"""Road distances from the routing server in the `route_server` setting.
+
+It is opt-in because the server learns where buyers start. On a timeout or error, planning falls back to straight-line
+estimates.
+"""
+
+from __future__ import annotations
+
+import logging
+
+import aiohttp
+from yarl import URL
+
+from coopnode.shopping.planner import distances
+from coopnode.shopping.planner.distances import TravelMatrixError
+from coopnode.shopping.problem_builder import TravelVehicle, TripProblem
+
+ROUTING_TIMEOUT_S = 3.0
+_PROFILES = {TravelVehicle.CAR: "driving", TravelVehicle.BIKE: "cycling", TravelVehicle.FOOT: "walking"}
+log = logging.getLogger(__name__)
+
+
+async def add_road_distances(task: TripProblem, server: str) -> TripProblem:
+    """Return the planning problem with road distances, or unchanged if the routing server fails."""
+    if not task.points:
+        return task
+    path = distances.build_osrm_table_path(task.points, _PROFILES[task.options.vehicle])
+    timeout = aiohttp.ClientTimeout(total=ROUTING_TIMEOUT_S)
+    try:
+        async with (
+            aiohttp.ClientSession(timeout=timeout, cookie_jar=aiohttp.DummyCookieJar()) as client,
+            client.get(URL(server.rstrip("/") + path, encoded=True), allow_redirects=False) as response,
+        ):
+            table = distances.parse_osrm_table(await response.read(), len(task.points))
+    except (aiohttp.ClientError, TimeoutError, TravelMatrixError) as error:
+        # Log neither request nor response: they contain the buyer's location.
+        log.warning("the route server was of no use (%s): ways are estimated", type(error).__name__)
+        return task
+    return task.with_road_distances(table)

@@ -1,0 +1,338 @@
+"""Cart and checkout pages.
+
+The cart is stored in a cookie scoped to these paths, so all other pages stay cacheable. The checkout form carries the
+items and totals that the buyer saw; a higher price or a missing item requires the buyer's confirmation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import Any
+
+import msgspec
+from aiohttp import web
+
+from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _, get_locale
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import parse_member_id
+from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.cart import checkout as cart_checkout
+from coopnode.sales.cart import models as cart_models
+from coopnode.sales.cart.models import CartItem, ShoppingCart, StorefrontReferral
+from coopnode.sales.orders import buyer
+from coopnode.sales.schemas import SellerOrderInput
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, see_other
+from coopnode.web.middleware import csrf
+from coopnode.web.rendering.templates import CART_PATH, get_cart_cookie_name, render_page
+from coopnode.web.services.checkout import CheckoutService, build_destination, to_seller_order
+from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers, resolve_location
+from coopnode.web.shop.storefronts import get_storefront_path
+
+CART_COOKIE_MAX_AGE_S = 30 * 86_400
+"""How long the browser keeps an untouched cart."""
+CHECKOUT_PATH = f"{CART_PATH}/send"
+CUSTOMER_FIELDS = ("name", "address", "postcode", "city", "email", "phone", "vat_id", "peppol")
+MAX_ALTERNATIVE_LOOKUPS = 5
+"""Number of unavailable items for which alternative sellers are looked up."""
+_ORDERS_DECODER = msgspec.json.Decoder(tuple[SellerOrderInput, ...])
+
+
+def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
+    """Return the cart and checkout routes."""
+    auth = AdminAuth(node, catalog_cache)
+
+    @cache
+    def get_search_service() -> SearchService:
+        return SearchService(node.indexer, node.context)
+
+    async def show_cart(request: web.Request) -> web.Response:
+        """Show the cart with its estimated cost."""
+        return await render_cart(request, load_cart(request))
+
+    async def render_cart(request: web.Request, cart: ShoppingCart, error_message: str = "") -> web.Response:
+        via = cart_models.parse_referral(request.query.get("via", ""))
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            location = resolve_location(catalog, cart.near) if cart.near else None
+            estimate = checkout.estimate_cart(tx, catalog, cart, location)
+            return {
+                **estimate,
+                "basket": cart,
+                "lost": bool(cart.near) and location is None,
+                "others": find_alternatives(tx, catalog, estimate["parts"]),
+                "countries": _get_seller_countries(catalog, estimate["parts"]),
+                "is_open": checkout.accepts_guests,
+                "added": request.query.get("done") == "added",
+                "shop": "/" if via is None else get_storefront_path(via.member_id, via.storefront),
+                "trouble": error_message,
+            }
+
+        return mark_no_store(
+            await render_page(node, catalog_cache, request, "basket.html", build, status=400 if error_message else 200)
+        )
+
+    def find_alternatives(
+        tx: Transaction, catalog: CatalogReader, parts: list[Json]
+    ) -> Mapping[tuple[str, str], list[Json]]:
+        """Return other sellers' offers for items that are fully or partly unavailable."""
+        unavailable = [
+            (part["member"], line["sku"]) for part in parts for line in part["lines"] if line["packs"] < line["wanted"]
+        ]
+        return {
+            key: filter_in_stock(find_alternative_offers(get_search_service(), tx, catalog, *key))
+            for key in unavailable[:MAX_ALTERNATIVE_LOOKUPS]
+        }
+
+    async def add_to_cart(request: web.Request) -> web.Response:
+        """Add items to the cart. Each `add` field is member:quantity:sku; `via` is the referring storefront."""
+        csrf.check_origin(request, node.context.config.public_url)
+        form = await request.post()
+        items = [_parse_item(str(value)) for value in form.getall("add", ())]
+        quantity = str(form.get("packs", ""))
+        if quantity and len(items) == 1:
+            items = [CartItem(items[0].seller, items[0].sku, _parse_quantity(quantity))]
+        shipping_methods = dict(_parse_shipping_method(str(value)) for value in form.getall("way", ()))
+        via = cart_models.parse_referral(str(form.get("via", "")))
+        return_params = {} if via is None else {"via": str(via)}
+        return save_cart(
+            request,
+            load_cart(request).add_items(items, shipping_methods, via),
+            see_other(CART_PATH, done="added", **return_params),
+        )
+
+    async def update_cart(request: web.Request) -> web.Response:
+        """Update the cart and optionally continue to checkout."""
+        csrf.check_origin(request, node.context.config.public_url)
+        form, before = await request.post(), load_cart(request)
+        removed = str(form.get("remove", ""))
+        try:
+            rows = zip(form.getall("item", ()), form.getall("packs", ()), strict=False)
+            items = [
+                _parse_item(str(item_text), _parse_quantity(str(quantity)))
+                for item_text, quantity in rows
+                if item_text != removed
+            ]
+            shipping_methods = {
+                **before.shipping_methods,
+                **dict(_parse_shipping_method(str(form[name])) for name in form if name.startswith("way")),
+            }
+            fields = {name: str(form.get(name, "")).strip()[:100] for name in ("near", "country")}
+            after = ShoppingCart(
+                (), shipping_methods, fields["country"][:2], fields["near"], "together" in form, before.referrals
+            ).with_items(items)
+            return save_cart(request, after, see_other(CHECKOUT_PATH if form.get("then") == "send" else CART_PATH))
+        except InvalidInputError as error:
+            return await render_cart(request, before, str(error))
+
+    # Checkout
+
+    async def show_checkout(request: web.Request) -> web.Response:
+        """Show the order summary and the customer details form."""
+        return await render_checkout(request, {}, "")
+
+    async def render_checkout(
+        request: web.Request, submitted: Mapping[str, str], error_message: str, status: int = 400
+    ) -> web.Response:
+        cart, is_member = load_cart(request), await auth.is_logged_in(request)
+        if is_member:  # members cannot buy from themselves, so their own items stay in the cart
+            cart = cart.remove_items(item.key for item in cart.items if item.seller == node.context.member_id)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            location = resolve_location(catalog, cart.near) if cart.near else None
+            estimate = checkout.estimate_cart(tx, catalog, cart, location)
+            parts = [part for part in estimate["parts"] if part["total"] or part["asks_first"]]
+            town = "" if any(map(str.isdigit, cart.near)) else cart.near
+            pickup_route = estimate["tour"] if cart.consolidate else None
+            defaults = submitted or (
+                _get_member_contact(catalog, node.context.member_id) if is_member else {"city": town}
+            )
+            return {
+                **estimate,
+                "parts": parts,
+                "orders": msgspec.json.encode(_build_orders(parts, pickup_route, cart.referrals)).decode(),
+                "key": cart_checkout.generate_access_token(node.context.env),
+                "person": {name: defaults.get(name, "") for name in CUSTOMER_FIELDS},
+                "needs_address": any(map(_is_delivered, parts)),
+                "basket": cart,
+                "days": node.context.config.guest_days,
+                "mails": bool(node.context.config.smtp_server) and not is_member,
+                "trouble": error_message,
+            }
+
+        if not cart.items:
+            return see_other(CART_PATH)
+        return mark_no_store(
+            await render_page(
+                node, catalog_cache, request, "checkout.html", build, status=status if error_message else 200
+            )
+        )
+
+    async def place_orders(request: web.Request) -> web.Response:
+        """Place the orders and redirect to the order status page."""
+        csrf.check_origin(request, node.context.config.public_url)
+        form = {name: str(value).strip() for name, value in (await request.post()).items()}
+        cart, seat = load_cart(request), buyer.GUEST_SEAT
+        if await auth.is_logged_in(request):
+            await auth.require_login(request)
+            csrf.check_csrf_token(auth.get_session_token(request), form)
+            seat = buyer.MEMBER_SEAT
+        try:
+            orders = _parse_orders(form.get("orders", ""))
+            customer = _parse_customer(form, cart.country)
+            location = await node.read(
+                lambda tx: _resolve_location(CatalogReader(tx, node.context, catalog_cache), cart.near)
+            )
+            details = {**build_destination(cart.country, location), "language": get_locale()}
+            await checkout.place_orders(
+                request,
+                form.get("link", ""),
+                [to_seller_order(order) for order in orders],
+                customer,
+                details,
+                seat=seat,
+            )
+        except NodeError as error:
+            return await render_checkout(request, form, str(error), error.status)
+        remaining = cart.remove_items(
+            (parse_member_id(order.member), item.sku) for order in orders for item in order.items
+        )
+        return save_cart(request, remaining, see_other(f"/order/{form['link']}", left=str(len(remaining.items))))
+
+    # Cart cookie
+
+    def load_cart(request: web.Request) -> ShoppingCart:
+        """Return the cart from the request's cookie."""
+        return cart_models.decode_cart(request.cookies.get(get_cart_cookie_name(node.context.member_id), ""))
+
+    def save_cart(request: web.Request, cart: ShoppingCart, response: web.Response) -> web.Response:
+        """Set the cart cookie on the response."""
+        response.set_cookie(
+            get_cart_cookie_name(node.context.member_id),
+            cart_models.encode_cart(cart),
+            max_age=CART_COOKIE_MAX_AGE_S if cart.items else 0,
+            path=CART_PATH,
+            httponly=True,
+            samesite="Lax",
+            secure=csrf.is_https(request, node.context.config.public_url),
+        )
+        return mark_no_store(response)
+
+    yield web.get(CART_PATH, show_cart)
+    yield web.post(CART_PATH, add_to_cart)
+    yield web.post(f"{CART_PATH}/change", update_cart)
+    yield web.get(CHECKOUT_PATH, show_checkout)
+    yield web.post(CHECKOUT_PATH, place_orders)
+
+
+def mark_no_store(response: web.Response) -> web.Response:
+    """Forbid caching, even by the browser, which may be shared."""
+    response.headers["Cache-Control"] = "no-store"
+    return response
+
+
+# Form parsing
+
+
+def _parse_item(text: str, quantity: int | None = None) -> CartItem:
+    """Parse member:quantity:sku. Raises InvalidInputError."""
+    member, _unused, rest = text.partition(":")
+    quantity_text, _unused, sku = rest.partition(":")
+    return CartItem(parse_member_id(member), sku, _parse_quantity(quantity_text) if quantity is None else quantity)
+
+
+def _parse_quantity(text: str) -> int:
+    digits = text.strip()
+    if not (digits.isascii() and digits.isdigit() and len(digits) < 10):
+        raise InvalidInputError(_("Write how many you want as a whole number, such as 3."))
+    return int(digits)
+
+
+def _parse_shipping_method(text: str) -> tuple[bytes, str]:
+    """Parse member:name of a shipping method."""
+    member, _unused, name = text.partition(":")
+    return parse_member_id(member), name
+
+
+def _parse_orders(text: str) -> tuple[SellerOrderInput, ...]:
+    try:
+        return _ORDERS_DECODER.decode(text)
+    except (msgspec.DecodeError, RecursionError):
+        raise InvalidInputError(
+            _("Nothing was ordered: this page was damaged on its way. Open the basket again.")
+        ) from None
+
+
+def _parse_customer(form: Mapping[str, str], country: str) -> dict[str, Any]:
+    """Parse the customer details. Raises InvalidInputError if a required field is empty."""
+    for name, message in (
+        ("name", _("Say who buys: your name is missing.")),
+        ("address", _("The shops need your address to send something.")),
+        ("city", _("The shops need your town to send something.")),
+    ):
+        if name in form and not form[name] and (name == "name" or "fetches" not in form):
+            raise InvalidInputError(message)
+    customer = {name: form[name].replace("\r\n", "\n") for name in CUSTOMER_FIELDS if form.get(name)}
+    return customer | ({"country": country} if country else {})
+
+
+# Template context
+
+
+def _is_delivered(part: Json) -> bool:
+    """Return whether this part of the cart is delivered to the buyer rather than picked up."""
+    return bool(part["fetched_by"] or (part["delivery"] and part["delivery"][part["way"]]["way"] != "fetch"))
+
+
+def _build_orders(parts: list[Json], pickup_route: Json | None, via: Mapping[bytes, StorefrontReferral]) -> list[Json]:
+    """Return the orders exactly as shown to the buyer, with the pickup route's order last."""
+    orders = [_build_order(part) | _format_referrer(via.get(bytes.fromhex(part["member"]))) for part in parts]
+    if pickup_route is not None:
+        stops = [{"member": stop["member"], "grams": stop["grams"]} for stop in pickup_route["stops"]]
+        route_order = {
+            "member": pickup_route["member"],
+            "items": [{"sku": pickup_route["name"], "packs": 1}],
+            "way": pickup_route["name"],
+        }
+        orders.append({**route_order, "most": pickup_route["cost"], "stops": stops})
+    return orders
+
+
+def _build_order(part: Json) -> Json:
+    needs_quote = part["asks_first"]
+    items = [
+        {"sku": line["sku"], "packs": line["packs"] or line["wanted"]}
+        for line in part["lines"]
+        if line["packs"] or needs_quote
+    ]
+    order: Json = {"member": part["member"], "items": items}
+    if part["delivery"]:
+        order["way"] = part["delivery"][part["way"]]["name"]
+    if part["fetched_by"]:
+        order["fetched_by"] = part["fetched_by"]
+    return order if needs_quote else order | {"most": part["total"]}
+
+
+def _format_referrer(via: StorefrontReferral | None) -> Json:
+    return {} if via is None else {"via": {"member": via.member_id.hex(), "storefront": via.storefront}}
+
+
+def _get_member_contact(catalog: CatalogReader, member_id: bytes) -> Mapping[str, str]:
+    """Return the member's contact details, to prefill the shipping address."""
+    member = catalog.get_member(member_id)
+    return {"name": member["name"], **{name: member["profile"].get(name, "") for name in ("address", "email", "phone")}}
+
+
+def _get_seller_countries(catalog: CatalogReader, parts: list[Json]) -> list[str]:
+    """Return the countries of the cart's sellers, offered to the buyer as destinations."""
+    countries = {catalog.get_member(bytes.fromhex(part["member"]))["profile"].get("country", "") for part in parts}
+    return sorted(countries - {""})
+
+
+def _resolve_location(catalog: CatalogReader, near: str) -> SearchLocation | None:
+    return resolve_location(catalog, near) if near else None

@@ -1,0 +1,352 @@
+"""Shop pages: home, search, product comparison and listing.
+
+Images are never loaded from sellers' servers, which would reveal visitors to them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache, partial
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from coopnode.catalog import locations, shipping_terms
+from coopnode.catalog.models import FacetCount, ProductGrouping, SearchLocation, SearchQuery, SearchResults
+from coopnode.catalog.product_schemas import OfferFilterRequest
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.common import i18n
+from coopnode.common.errors import NotFoundError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import parse_member_id
+from coopnode.governance import brands
+from coopnode.governance.public_views import GovernanceViews
+from coopnode.governance.views import GovernanceView
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.sales.cart import models as cart_models
+from coopnode.storage import Transaction
+from coopnode.web.api import catalog as catalog_api
+from coopnode.web.rendering import member_map
+from coopnode.web.rendering.filters import get_gross_price_minor
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.services import listings as services_listings
+from coopnode.web.services import remote_products
+from coopnode.web.shop.search_urls import WITHIN_KM, SearchParams, is_member_id
+
+PRODUCTS_PER_PAGE = 20
+HOME_FEATURED, HOME_MEMBERS, HOME_POLLS, HOME_NEW_MEMBERS = 8, 12, 4, 3
+"""Number of items in each section of the home page."""
+
+
+def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.RouteDef]:
+    """Return the catalog page routes."""
+
+    @cache
+    def get_search_service() -> SearchService:
+        return SearchService(node.indexer, node.context)
+
+    async def show_home(request: web.Request) -> web.Response:
+        """Show the home page, or search results if there is a query string."""
+        if request.query_string:
+            return await show_search(request)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            views = GovernanceViews(tx, node.context, catalog)
+            featured = get_search_service().search(tx, SearchQuery(limit=HOME_FEATURED))
+            members = sorted(catalog.list_members(), key=lambda member: -member["listings"])
+            newcomers = [
+                member
+                for member in views.list_members(catalog_api.MAX_ROWS, 0)["members"]
+                if member["sponsor_name"] is not None
+            ]
+            return {
+                "total": featured.total,
+                "listed": sum(member["listings"] for member in members),
+                "categories": get_category_counts(featured),
+                "drawn": format_products(catalog, featured),
+                "members": members[:HOME_MEMBERS],
+                "count": len(members),
+                "polls": views.list_proposals(HOME_POLLS, 0)["proposals"],
+                "newcomers": newcomers[: -HOME_NEW_MEMBERS - 1 : -1],
+            }
+
+        return await render_page(node, catalog_cache, request, "home.html", build, cacheable=True)
+
+    async def show_search(request: web.Request) -> web.Response:
+        catalog_api.parse_search_text(request)
+        params = SearchParams(request.query)
+        # The buyer's location is never sent to another node, so searches with one use local data.
+        local_only = catalog_api.is_local_only(request) or bool(params.near)
+        remote_request = remote_products.to_products_request(params.to_query(PRODUCTS_PER_PAGE))
+        forwarded = (
+            None if local_only else await remote_products.search_remote_products(node, catalog_cache, remote_request)
+        )
+        if forwarded is not None:
+            return await render_page(
+                node, catalog_cache, request, "elsewhere.html", partial(_build_forwarded_context, params, forwarded)
+            )
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            near = resolve_location(catalog, params.near, params.within_m)
+            results = get_search_service().search(tx, params.to_query(PRODUCTS_PER_PAGE, near))
+
+            def get_name(member: str) -> str:
+                return catalog.get_member_name(bytes.fromhex(member))
+
+            return {
+                "asked": params,
+                "answer": results,
+                "products": format_products(catalog, results, params.near if near else ""),
+                "chosen": params.get_active_filters(get_name, results.currency),
+                "narrowings": params.get_filter_groups(results, get_name),
+                "map": _build_seller_map(catalog, params, results, near),
+                "lost": bool(params.near) and near is None,
+                "near_typed": "" if is_member_id(params.near) else params.near,
+                "distances_km": WITHIN_KM if node.indexer.locations else (),
+                "coverage": catalog.get_coverage(),
+                "note": services_listings.get_partial_replica_note(node, catalog),
+                "shelves": ()
+                if results.products
+                else get_category_counts(get_search_service().search(tx, SearchQuery(limit=1))),
+            }
+
+        return await render_page(node, catalog_cache, request, "search.html", build, cacheable=True)
+
+    async def show_product(request: web.Request) -> web.Response:
+        """Compare all offers of one product."""
+        text = request.match_info["number"]
+        forwarded = (
+            None
+            if catalog_api.is_local_only(request)
+            else await remote_products.fetch_remote_offers(node, catalog_cache, text, OfferFilterRequest())
+        )
+        if forwarded is not None:
+
+            def build_forwarded(tx: Transaction, catalog: CatalogReader) -> Json:
+                listings = [catalog.personalize(offer["listing"]) for offer in forwarded["offers"]]
+                return {"note": forwarded["note"], **_build_comparison(tx, catalog, listings, {})}
+
+            return await render_page(node, catalog_cache, request, "product.html", build_forwarded)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            number = int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else -1
+            query = SearchQuery(near=resolve_location(catalog, request.query.get("near", "")))
+            offers = get_search_service().find_offers(tx, number, query) if 0 <= number < 2**64 else ()
+            listings = _load_listings(catalog, ((offer.member_id, offer.sku) for offer in offers))
+            if not listings:
+                raise NotFoundError("Nobody sells this now.")
+            distances = {offer.member_id.hex(): offer.distance_m for offer in offers}
+            return {
+                "note": services_listings.get_partial_replica_note(node, catalog),
+                **_build_comparison(tx, catalog, listings, distances),
+            }
+
+        return await render_page(node, catalog_cache, request, "product.html", build, cacheable=True)
+
+    async def show_listing(request: web.Request) -> web.Response:
+        """Show one listing. `via` is the referring storefront."""
+        member_id, sku = catalog_api.parse_listing_path(request)
+        via = cart_models.parse_referral(request.query.get("via", ""))
+        forwarded = (
+            None
+            if catalog_api.is_local_only(request)
+            else await services_listings.fetch_remote_listing(node, catalog_cache, member_id, sku)
+        )
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            listing = (
+                catalog.personalize(forwarded)
+                if forwarded
+                else services_listings.get_local_listing(catalog, member_id, sku)
+            )
+            alternatives = find_alternative_offers(get_search_service(), tx, catalog, listing["member"], listing["sku"])
+            sellers = _get_seller_details(tx, catalog, alternatives, {})
+            shipping_methods = [method.to_json() for method in shipping_terms.list_shipping_terms(tx, member_id)]
+            return {
+                "one": listing,
+                "seller": catalog.get_member(member_id),
+                "ways": shipping_methods,
+                "others": alternatives,
+                "sellers": sellers,
+                "via": "" if via is None else str(via),
+                "label": brands.get_listing_brand(tx, node.context, catalog, listing),
+            }
+
+        return await render_page(node, catalog_cache, request, "listing.html", build, cacheable=forwarded is None)
+
+    def _build_comparison(
+        tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
+    ) -> Json:
+        """Return the context for comparing offers. The most detailed listing describes the product."""
+        return {
+            "one": max(offers, key=_detail_score),
+            "offers": sorted(offers, key=_price_sort_key),
+            "sellers": _get_seller_details(tx, catalog, offers, distances),
+        }
+
+    def _get_seller_details(
+        tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]
+    ) -> Json:
+        """Return each seller's criteria, shipping methods and distance."""
+        if not offers:
+            return {}
+        criteria = {
+            entry["member"]: entry["criteria"] for entry in GovernanceView(tx, node.context, catalog).list_roster()
+        }
+        return {
+            member: {
+                "criteria": criteria.get(member, ()),
+                "ways": [method.to_json() for method in shipping_terms.list_shipping_terms(tx, bytes.fromhex(member))],
+                "distance_m": distances.get(member),
+            }
+            for member in {offer["member"] for offer in offers}
+        }
+
+    return [
+        web.get("/", show_home),
+        web.get("/product/{number}", show_product),
+        web.get("/listing/{member}/{sku:.*}", show_listing),
+    ]
+
+
+def find_alternative_offers(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, member: str, sku: str
+) -> list[Json]:
+    """Return other sellers' offers for the same product as this listing, cheapest first."""
+    if len(member) != 2 * MEMBER_ID_BYTES:
+        return []
+    query = SearchQuery(sku, seller=bytes.fromhex(member), grouping=ProductGrouping.NONE, facets=False, limit=5)
+    product = next(
+        (candidate for candidate in search_service.search(tx, query).products if candidate.offer.sku == sku), None
+    )
+    if product is None:
+        return []
+    offers = ((other.member_id, other.sku) for other in search_service.find_offers(tx, product.product_id))
+    return sorted(
+        (listing for listing in _load_listings(catalog, offers) if listing["member"] != member), key=_price_sort_key
+    )
+
+
+def filter_in_stock(listings: Iterable[Json]) -> list[Json]:
+    """Return the listings that have a price and are not known to be out of stock."""
+    return [
+        listing
+        for listing in listings
+        if listing["price"] and (not listing["stock"] or listing["stock"][0]["available"])
+    ]
+
+
+def get_seller_showcase(
+    search_service: SearchService, tx: Transaction, catalog: CatalogReader, member_id: bytes, limit: int
+) -> Json:
+    """Return a sample of a member's products, and their categories."""
+    results = search_service.search(tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=limit))
+    return {"window": format_products(catalog, results), "categories": get_category_counts(results)}
+
+
+def get_category_counts(results: SearchResults) -> Sequence[FacetCount]:
+    """Return the number of offers per category, largest first."""
+    return next((facet.counts for facet in results.facets if facet.name == "category"), ())
+
+
+def format_products(catalog: CatalogReader, results: SearchResults, near: str = "") -> list[Json]:
+    """Return each product's representative listing with its offer count and lowest price.
+
+    `near` is passed on to the product page links.
+    """
+    query_string = f"?{urlencode({'near': near})}" if near else ""
+    cards = []
+    for product in results.products:
+        listing = catalog.get_listing(product.offer.member_id, product.offer.sku)
+        if listing is not None:  # otherwise it was deleted after indexing
+            cards.append(
+                listing
+                | {
+                    "offers": product.offer_count,
+                    "path": f"/product/{product.product_id}{query_string}",
+                    "lowest": product.min_price_minor,
+                    "reasons": product.score_components,
+                    "distance_m": product.offer.distance_m,
+                }
+            )
+    return cards
+
+
+def resolve_location(catalog: CatalogReader, text: str, within_m: int | None = None) -> SearchLocation | None:
+    """Resolve a member ID, coordinates or a town name to a location. Returns None if it is unknown."""
+    if is_member_id(text):
+        place = catalog.get_member(parse_member_id(text))["profile"].get("place")
+        coordinates = None if place is None else (place["lat_e7"], place["lon_e7"])
+    else:
+        coordinates = locations.parse_coordinates(text) or (
+            locations.locate_town(text, catalog.list_members()) if text else None
+        )
+    return None if coordinates is None else SearchLocation(*coordinates, within_m)
+
+
+def _build_forwarded_context(
+    params: SearchParams, forwarded: Json, _tables: Transaction, catalog: CatalogReader
+) -> Json:
+    """Convert another node's search results to the local template context."""
+
+    def get_name(member: str) -> str:
+        return catalog.get_member_name(bytes.fromhex(member))
+
+    cards = [
+        catalog.personalize(product["listing"])
+        | {
+            "offers": product["offers"],
+            "path": f"/product/{product['number']}",
+            "lowest": None if product["lowest"] is None else product["lowest"]["minor"],
+            "reasons": (),
+            "distance_m": None,
+        }
+        for product in forwarded["products"]
+    ]
+    return {
+        **forwarded,
+        "asked": params,
+        "products": cards,
+        "chosen": params.get_active_filters(get_name, forwarded["currency"]),
+    }
+
+
+def _build_seller_map(
+    catalog: CatalogReader, params: SearchParams, results: SearchResults, near: SearchLocation | None
+) -> member_map.MemberMap | None:
+    """Map the sellers in the results. Each marker links to that seller's results."""
+    markers = []
+    for seller_count in next((facet.counts for facet in results.facets if facet.name == "seller"), ()):
+        seller = catalog.get_member(bytes.fromhex(seller_count.value))
+        if place := seller["profile"].get("place"):
+            name = f"{seller['name']} ({i18n.format_integer(seller_count.count)})"
+            markers.append(
+                member_map.MapMarker(name, params.path(seller=seller_count.value), place["lat_e7"], place["lon_e7"])
+            )
+    if markers and near is not None and not is_member_id(params.near):
+        markers.append(member_map.MapMarker(_("You"), "", near.lat_e7, near.lon_e7))
+    return member_map.layout_map(markers)
+
+
+def _load_listings(catalog: CatalogReader, keys: Iterable[tuple[bytes, str]]) -> list[Json]:
+    return [listing for key in keys if (listing := catalog.get_listing(*key)) is not None]
+
+
+def _price_sort_key(listing: Json) -> tuple[bool, bool, str, int]:
+    """Sort available listings first, then by price including tax."""
+    stock, price = listing["stock"], listing["price"]
+    is_sold_out = bool(stock) and not stock[0]["available"]
+    return (
+        is_sold_out,
+        price is None,
+        "" if price is None else price["currency"],
+        0 if price is None else get_gross_price_minor(listing),
+    )
+
+
+def _detail_score(listing: Json) -> int:
+    """Score how detailed a listing's description is."""
+    return len(listing.get("text", "")) + 40 * len(listing.get("attributes", ()))

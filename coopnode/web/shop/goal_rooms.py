@@ -1,0 +1,179 @@
+"""Goal room pages for guests: start from a goal, then use the room through a private link.
+
+The link is a bearer token, so the pages are never cached or indexed. This node signs on behalf of its guests, which the
+pages disclose.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+from markupsafe import Markup
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common import qr
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.core.post_commit import PostCommit
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
+from coopnode.storage.tables.goal_rooms import RoomGuestRow
+from coopnode.web.admin.auth import AdminAuth, Form, read_form, see_other
+from coopnode.web.api.catalog import get_site_url
+from coopnode.web.middleware import csrf
+from coopnode.web.rendering import goal_room_forms
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.services.checkout import CheckoutService
+from coopnode.web.shop.cart import mark_no_store
+
+PATH, NEW_GOAL_PATH = "/room", "/goal"
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutService) -> Iterator[web.RouteDef]:
+    """Return the guest goal room routes."""
+    auth = AdminAuth(node, cache)
+
+    # New room
+
+    async def show_goal_form(request: web.Request) -> web.Response:
+        """Show the form for a new goal. `ask` preselects a member. Logged-in members are sent to the admin page."""
+        if await auth.is_logged_in(request):
+            return mark_no_store(
+                see_other("/own/rooms", **({"ask": request.query["ask"]} if "ask" in request.query else {}))
+            )
+        return await render_goal_form(request, request.query, "")
+
+    async def render_goal_form(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.Response:
+        def build(_tables: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "typed": form,
+                "ticked": goal_room_forms.parse_invitees(form),
+                "others": goal_room_forms.list_member_choices(catalog, node.context),
+                "is_open": checkout.accepts_guests,
+                "mails": can_send_email(node),
+                "trouble": error_message,
+            }
+
+        return mark_no_store(await render_page(node, cache, request, "goal.html", build, status=status))
+
+    async def create_room(request: web.Request) -> web.Response:
+        """Open a room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `ask` (up to 8)."""
+        csrf.check_origin(request, node.context.config.public_url)
+        form = await read_form(request)
+        try:
+            title, goal = goal_room_forms.parse_new_room(form)
+            invitees = goal_room_forms.parse_invitees(form)
+            if not 0 < len(invitees) <= goal_room_forms.MAX_INITIAL_INVITEES:
+                raise InvalidInputError(_("Choose at least one member to ask, and at most 8."))
+            await checkout.check_room_limit(request)
+
+            def open_room(tx: Transaction) -> tuple[Json, PostCommit]:
+                name, email = form.get("name", ""), form.get("email", "")
+                return room_operations.open_room_as_guest(
+                    tx, node.context, name=name, title=title, invite=invitees, goal=goal, email=email
+                )
+
+            result = await node.run_action(open_room)
+        except NodeError as error:
+            return await render_goal_form(request, form, str(error), error.status)
+        return mark_no_store(see_other(f"{PATH}/{result['link']}"))
+
+    # Existing room
+
+    async def show_room(request: web.Request) -> web.Response:
+        """Show the room and mark it as read."""
+        guest = await require_guest(request)
+        response = await render_room(request, guest, {}, "")
+        await node.run_action(lambda tx: room_operations.mark_room_seen(tx, node.context, **_get_seat_arguments(guest)))
+        return response
+
+    async def render_room(
+        request: web.Request, guest: RoomGuestRow, form: Form, error_message: str, status: int = 200
+    ) -> web.Response:
+        room_path, room, link_seat = _get_room_path(request), guest.room_id.hex(), request.query.get("link", "")
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            values = goal_room_forms.build_room_context(
+                tx, node.context, catalog, room, room_path, form, error_message, seat=guest.seat, link_seat=link_seat
+            )
+            qr_code = Markup(qr.render_qr_svg(f"{get_site_url(node)}{room_path}"))  # noqa: S704 - (a QR code that we generate ourselves)
+            return {**values, "done": "", "way_back": qr_code, "email": guest.email, "mails": can_send_email(node)}
+
+        response = mark_no_store(await render_page(node, cache, request, "room.html", build, status=status))
+        response.headers["X-Robots-Tag"] = "noindex"
+        return response
+
+    async def post_action(request: web.Request) -> web.Response:
+        """Perform the room action named by `act`."""
+        csrf.check_origin(request, node.context.config.public_url)
+        guest, form = await require_guest(request), await read_form(request)
+
+        def perform(tx: Transaction) -> tuple[Json, PostCommit]:
+            return goal_room_forms.perform_form_action(tx, node.context, guest.room_id.hex(), form, guest.seat)
+
+        try:
+            checkout.check_action_limit(guest)
+            await node.run_action(perform)
+        except NodeError as error:
+            return await render_room(request, guest, form, str(error), error.status)
+        return mark_no_store(goal_room_forms.redirect_to_result(_get_room_path(request), form))
+
+    async def invite(request: web.Request) -> web.Response:
+        """Invite a `member`, or a `guest` by name and show their link. Fields: `role`, `without_talk`."""
+        csrf.check_origin(request, node.context.config.public_url)
+        guest, form = await require_guest(request), await read_form(request)
+
+        def perform(tx: Transaction) -> tuple[Json, PostCommit]:
+            # No email field: guests must not be able to make this node send email.
+            invitee = {name: form.get(name, "") for name in ("member", "guest", "role")}
+            return room_operations.invite_participant(
+                tx, node.context, **invitee, without_talk="without_talk" in form, **_get_seat_arguments(guest)
+            )
+
+        try:
+            checkout.check_action_limit(guest)
+            if form.get(
+                "member", ""
+            ).strip():  # inviting another guest creates no work for members, so it is not limited
+                await checkout.check_room_limit(request)
+            result = await node.run_action(perform)
+        except NodeError as error:
+            return await render_room(request, guest, {**form, "act": "invite"}, str(error), error.status)
+        room_path = _get_room_path(request)
+        return mark_no_store(
+            goal_room_forms.redirect_to_private_link(room_path, result["seat"])
+            if result["link"]
+            else goal_room_forms.redirect_to_result(room_path, {"act": "remove"})
+        )
+
+    async def export_room(request: web.Request) -> web.Response:
+        """Download the whole room."""
+        guest = await require_guest(request)
+        return await node.read(goal_room_forms.export_response, node.context, guest.room_id.hex(), guest.seat)
+
+    async def require_guest(request: web.Request) -> RoomGuestRow:
+        """Return the guest that the link belongs to. Raises NotFoundError."""
+        return await node.read(room_operations.require_guest, request.match_info["link"])
+
+    yield web.get(NEW_GOAL_PATH, show_goal_form)
+    yield web.post(NEW_GOAL_PATH, create_room)
+    yield web.get(f"{PATH}/{{link}}", show_room)
+    yield web.post(f"{PATH}/{{link}}", post_action)
+    yield web.post(f"{PATH}/{{link}}/invite", invite)
+    yield web.get(f"{PATH}/{{link}}/export", export_room)
+
+
+def can_send_email(node: NodeRuntime) -> bool:
+    """Return whether an SMTP server is configured."""
+    return bool(node.context.config.smtp_server)
+
+
+def _get_room_path(request: web.Request) -> str:
+    return f"{PATH}/{request.match_info['link']}"
+
+
+def _get_seat_arguments(guest: RoomGuestRow) -> Json:
+    return {"room": guest.room_id.hex(), "seat": guest.seat}

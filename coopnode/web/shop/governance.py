@@ -1,0 +1,107 @@
+"""Public governance pages: proposals, the co-op and its charter, policies and minutes.
+
+Logged-in members also see ballot forms, which post to the admin routes. Finalized results and this node's provisional
+tallies are always shown separately.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.schemas import Json
+from coopnode.governance.public_views import GovernanceViews
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.governance import parameters
+from coopnode.storage import Transaction
+from coopnode.web.admin import governance as governance_admin
+from coopnode.web.admin.auth import get_flash_message
+from coopnode.web.api import catalog, governance
+from coopnode.web.rendering.templates import render_page
+
+POLLS_PER_PAGE, MEMBERS_PER_PAGE, BLOCKS_PER_PAGE = 20, 200, 25
+CHARTED_POLICY = "fee_bp"
+"""The policy parameter whose history is charted prominently: the fee that every member pays."""
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
+    """Return the governance page routes."""
+
+    async def render(request: web.Request, template: str, build: Callable[[GovernanceViews], Json]) -> web.Response:
+        return await render_page(
+            node, cache, request, template, lambda tx, catalog: build(GovernanceViews(tx, node.context, catalog))
+        )
+
+    async def show_proposals(request: web.Request) -> web.Response:
+        """Show the proposals, open ones first."""
+        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
+        return await render(request, "votes.html", lambda views: views.list_proposals(POLLS_PER_PAGE, offset))
+
+    async def show_proposal(request: web.Request) -> web.Response:
+        """Show a proposal with its ballots and comments."""
+        proposal_id = governance.parse_proposal_id(request.match_info["id"])
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            views = GovernanceViews(tx, node.context, catalog)
+            return {
+                "one": views.get_proposal(proposal_id),
+                "mine": governance_admin.get_participation(tx, node.context, views.governance, proposal_id),
+                "done": get_flash_message(request.query.get("done", "")),
+            }
+
+        return await render_page(node, cache, request, "vote.html", build)
+
+    async def show_about(request: web.Request) -> web.Response:
+        """Show the co-op's members and charter."""
+        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
+
+        def build(views: GovernanceViews) -> Json:
+            membership = catalog.require_coop(node)
+            return {
+                **views.list_members(MEMBERS_PER_PAGE, offset),
+                **views.governance.get_tellers(),
+                "charter": views.governance.list_charter_rules(),
+                "fee": views.get_policy(CHARTED_POLICY),
+                "criteria": parameters.get_criteria(membership.roster.policy),
+                "coop_id": membership.coop_id.hex(),
+                "founded_ms": membership.genesis.time_ms,
+            }
+
+        return await render(request, "about.html", build)
+
+    async def show_policies(request: web.Request) -> web.Response:
+        """Show all policy parameters and the history of the fee."""
+        return await render(
+            request,
+            "policy.html",
+            lambda views: {"fee": views.get_policy(CHARTED_POLICY), "policy": views.governance.list_policy()},
+        )
+
+    async def show_policy(request: web.Request) -> web.Response:
+        """Show one policy parameter with its history."""
+        name = request.match_info["name"]
+        return await render(request, "value.html", lambda views: {"one": views.get_policy(name)})
+
+    async def show_minutes(request: web.Request) -> web.Response:
+        """Show the minutes, newest block first."""
+        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
+        limit = catalog.parse_int_param(request, "limit", BLOCKS_PER_PAGE, 1, catalog.MAX_ROWS)
+        return await render(request, "minutes.html", lambda views: views.list_minutes(limit, offset))
+
+    async def show_block(request: web.Request) -> web.Response:
+        """Show one block of the minutes."""
+        slot = request.match_info["page"]
+        return await render(request, "minute.html", lambda views: {"one": views.get_block(slot)})
+
+    handlers = [
+        ("/votes", show_proposals),
+        ("/votes/{id}", show_proposal),
+        ("/about", show_about),
+        ("/policy", show_policies),
+        ("/policy/{name}", show_policy),
+        ("/minutes", show_minutes),
+        ("/minutes/{page}", show_block),
+    ]
+    return [web.get(path, handler) for path, handler in handlers]

@@ -1,0 +1,157 @@
+"""schema.org JSON-LD for products, offers and sellers.
+
+The functions take the same payloads that the API returns, so pages, API and structured data always agree and expose
+nothing extra.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from urllib.parse import quote
+
+import msgspec
+from markupsafe import Markup
+
+from coopnode.common.schemas import Json
+
+SCHEMA_ORG_CONTEXT = "https://schema.org"
+_SCRIPT_ESCAPES = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"}
+"""JSON escapes for characters that could terminate the script element."""
+
+
+def build_product(listings: Sequence[Json], site_url: str) -> Json:
+    """Return a Product with one offer per listing, described by the first listing.
+
+    `site_url` has no trailing slash.
+    """
+    first = listings[0]
+    data: Json = {
+        "@context": SCHEMA_ORG_CONTEXT,
+        "@type": "Product",
+        "name": first["title"],
+        "description": first.get("text"),
+        "sku": first["sku"] if len(listings) == 1 else None,
+        "gtin": first.get("gtin"),
+        "mpn": first.get("mpn"),
+        "brand": {"@type": "Brand", "name": first["brand"]} if "brand" in first else None,
+        "category": " > ".join(first.get("category", ())),
+        "keywords": ", ".join(first.get("tags", ())),
+        "image": [url for url in first.get("picture_urls", ()) if _is_http_url(url)],
+        "weight": _quantitative_value(str(first["weight_g"]), "GRM") if "weight_g" in first else None,
+        "additionalProperty": [
+            {"@type": "PropertyValue", "name": name, "value": value}
+            for name, value in first.get("attributes", {}).items()
+        ],
+        "offers": _aggregate_offers([build_offer(listing, site_url) for listing in listings]),
+    }
+    return _drop_empty(data)
+
+
+def build_offer(listing: Json, site_url: str) -> Json:
+    """Return an Offer with price, availability and seller."""
+    price, stock = listing["price"], listing["stock"]
+    availability = None
+    if stock:
+        availability = f"{SCHEMA_ORG_CONTEXT}/{'InStock' if stock[0]['available'] else 'OutOfStock'}"
+    data: Json = {
+        "@type": "Offer",
+        "url": get_listing_url(listing, site_url),
+        "sku": listing["sku"],
+        "price": None if price is None else price["text"].partition(" ")[0],
+        "priceCurrency": None if price is None else price["currency"],
+        "availability": availability,
+        "inventoryLevel": _quantitative_value(stock[0]["quantity"], "C62")
+        if stock and stock[0]["quantity"] is not None
+        else None,
+        "seller": {
+            "@type": "Organization",
+            "name": listing["member_name"],
+            "url": f"{site_url}/members/{listing['member']}",
+        },
+    }
+    if price is not None and "tax_included" in listing:
+        data["priceSpecification"] = {
+            "@type": "UnitPriceSpecification",
+            "price": data["price"],
+            "priceCurrency": data["priceCurrency"],
+            "valueAddedTaxIncluded": listing["tax_included"],
+        }
+    return _drop_empty(data)
+
+
+def build_organization(member: Json, site_url: str, *, coop: str = "") -> Json:
+    """Return a member as an Organization. `coop` is the name of its co-op."""
+    profile = member["profile"]
+    place, website = profile.get("place"), profile.get("url", "")
+    address = {
+        "@type": "PostalAddress",
+        "streetAddress": profile.get("address"),
+        "addressCountry": profile.get("country"),
+    }
+    data: Json = {
+        "@context": SCHEMA_ORG_CONTEXT,
+        "@type": "Organization",
+        "name": profile.get("name", member["name"]),
+        "url": f"{site_url}/members/{member['member']}",
+        "identifier": member["member"],
+        "description": profile.get("text"),
+        "sameAs": website if _is_http_url(website) else None,
+        "telephone": profile.get("phone"),
+        "email": profile.get("email"),
+        "address": _drop_empty(address) if "address" in profile or "country" in profile else None,
+        "location": None if place is None else _build_place(place),
+        "memberOf": {"@type": "Organization", "name": coop} if coop else None,
+    }
+    return _drop_empty(data)
+
+
+def get_listing_url(listing: Json, site_url: str) -> str:
+    """Return the URL of a listing's page. SKUs "." and ".." go in the query because clients normalize them in paths."""
+    sku = listing["sku"]
+    rest = f"?sku={sku}" if sku in (".", "..") else quote(sku, safe="")
+    return f"{site_url}/listing/{listing['member']}/{rest}"
+
+
+def render_script_tag(value: Json) -> Markup:
+    """Return the JSON-LD script element. It is a data block, so a CSP that forbids scripts allows it."""
+    text = msgspec.json.encode(value).decode()
+    for char, escaped in _SCRIPT_ESCAPES.items():
+        text = text.replace(char, escaped)
+    html = f'<script type="application/ld+json">{text}</script>'
+    return Markup(html)  # noqa: S704 - - characters that could close the element are escaped above
+
+
+def _aggregate_offers(offers: list[Json]) -> Json:
+    """Return a single offer as is, or an AggregateOffer with a price range if the currencies match."""
+    if len(offers) == 1:
+        return offers[0]
+    data: Json = {"@type": "AggregateOffer", "offerCount": len(offers), "offers": offers}
+    prices = [offer["price"] for offer in offers if "price" in offer]
+    currencies = {offer["priceCurrency"] for offer in offers if "price" in offer}
+    if len(currencies) == 1:
+        data |= {"lowPrice": min(prices, key=_price_sort_key), "highPrice": max(prices, key=_price_sort_key)}
+        data["priceCurrency"] = currencies.pop()
+    return data
+
+
+def _price_sort_key(price: str) -> int:
+    """Return a sort key. Prices in one currency all have the same number of decimals."""
+    return int(price.replace(".", ""))
+
+
+def _quantitative_value(value: str, unit: str) -> Json:
+    return {"@type": "QuantitativeValue", "value": value, "unitCode": unit}
+
+
+def _build_place(place: Json) -> Json:
+    latitude, longitude = (f"{place[name] / 10**7:.7f}" for name in ("lat_e7", "lon_e7"))
+    return {"@type": "Place", "geo": {"@type": "GeoCoordinates", "latitude": latitude, "longitude": longitude}}
+
+
+def _is_http_url(url: str) -> bool:
+    return url.startswith(("https://", "http://"))
+
+
+def _drop_empty(data: Json) -> Json:
+    """Return the dict without its empty values."""
+    return {name: value for name, value in data.items() if value not in (None, "", [])}

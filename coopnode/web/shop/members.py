@@ -1,0 +1,83 @@
+"""Seller pages: the member directory with a map, and member profiles."""
+
+from __future__ import annotations
+
+from functools import cache
+
+from aiohttp import web
+
+from coopnode.catalog import shipping_terms
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import parse_member_id
+from coopnode.goal_rooms import testimonials
+from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.storefronts import views as storefront_views
+from coopnode.storage import Transaction
+from coopnode.web.api import catalog
+from coopnode.web.rendering import member_map
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.shop.catalog import get_seller_showcase
+from coopnode.web.shop.storefronts import get_storefront_path
+
+MEMBERS_PER_PAGE, SHOWCASE_SIZE = 100, 9
+
+
+def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.RouteDef]:
+    """Return the member page routes."""
+
+    @cache
+    def get_search_service() -> SearchService:
+        return SearchService(node.indexer, node.context)
+
+    async def list_members(request: web.Request) -> web.Response:
+        """Show the co-op's members."""
+        offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
+
+        def build(_: Transaction, catalog: CatalogReader) -> Json:
+            members = catalog.list_members(MEMBERS_PER_PAGE, offset)
+            return {
+                "total": catalog.get_coverage()["members"],
+                "offset": offset,
+                "limit": MEMBERS_PER_PAGE,
+                "members": members,
+                "map": member_map.layout_map(
+                    [
+                        member_map.MapMarker(
+                            member["name"], f"/members/{member['member']}", place["lat_e7"], place["lon_e7"]
+                        )
+                        for member in members
+                        if (place := member["profile"].get("place"))
+                    ]
+                ),
+                "coverage": catalog.get_coverage(),
+            }
+
+        return await render_page(node, catalog_cache, request, "members.html", build)
+
+    async def show_member(request: web.Request) -> web.Response:
+        """Show one member."""
+        member_id = parse_member_id(request.match_info["member"])
+        membership = node.context.membership
+        if membership is not None and member_id not in membership.roster.members:
+            raise NotFoundError("There is no such member in this co-op, as far as is known here.")
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            assert membership is not None, "without a co-op nothing is read"
+            return {
+                "one": catalog.get_member(member_id),
+                **testimonials.serialize_member_testimonials(tx, node.context, catalog, member_id),
+                "entry": membership.roster.members[member_id],
+                "ways": [method.to_json() for method in shipping_terms.list_shipping_terms(tx, member_id)],
+                "fronts": [
+                    {"name": storefront["name"], "path": get_storefront_path(member_id, storefront["key"])}
+                    for storefront in storefront_views.list_storefronts(tx, node.context, member_id)
+                ],
+                **get_seller_showcase(get_search_service(), tx, catalog, member_id, SHOWCASE_SIZE),
+            }
+
+        return await render_page(node, catalog_cache, request, "member.html", build)
+
+    return [web.get("/members", list_members), web.get("/members/{member}", show_member)]

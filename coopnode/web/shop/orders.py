@@ -1,0 +1,298 @@
+"""Order status pages, reached through a private link that covers all orders of one checkout.
+
+The link is a bearer token, so the pages are never cached or indexed. Orders placed by the node's own member also
+require a login.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from functools import cache
+from typing import Any
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.core.post_commit import PostCommit
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.errors import RejectionReason
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.sales.cart import checkout
+from coopnode.sales.orders import labels as order_labels
+from coopnode.sales.orders import notifications as order_notifications
+from coopnode.sales.orders import order_file
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import GuestEmailConsent
+from coopnode.storage.tables.orders import GUEST_SIDE
+from coopnode.web.admin.auth import AdminAuth, see_other
+from coopnode.web.middleware import csrf
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.services.checkout import AWAITING_SELLER
+from coopnode.web.shop import invoices
+from coopnode.web.shop.cart import mark_no_store
+from coopnode.web.shop.catalog import filter_in_stock, find_alternative_offers
+
+MAX_ALTERNATIVE_LOOKUPS = 5
+BUYER_EVENT_KINDS = frozenset(
+    (
+        OrderEventKind.PLACE_ORDER,
+        OrderEventKind.CANCEL,
+        OrderEventKind.RECEIVE,
+        OrderEventKind.REQUEST_RETURN,
+        OrderEventKind.DISPUTE,
+        OrderEventKind.CLOSE_DISPUTE,
+        OrderEventKind.REPORT_PAYMENT,
+        OrderEventKind.COMMENT,
+    )
+)
+
+
+def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the order page routes."""
+    auth = AdminAuth(node, catalog_cache)
+
+    @cache
+    def get_search_service() -> SearchService:
+        return SearchService(node.indexer, node.context)
+
+    async def show_orders(request: web.Request) -> web.Response:
+        """Show the status of a checkout's orders."""
+        access_token = request.match_info["link"]
+        if not await can_access(request, access_token):
+            return mark_no_store(see_other("/login"))
+        return await render_orders(request, access_token)
+
+    async def render_orders(request: web.Request, access_token: str, error_message: str = "") -> web.Response:
+        left_in_cart = request.query.get("left", "")
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            orders = checkout.serialize_checkout_orders(tx, node.context, catalog, access_token)
+            return {
+                "orders": [order | {"lacking": _get_unavailable_lines(order)} for order in orders],
+                "others": find_alternatives(tx, catalog, orders),
+                "place": f"/order/{access_token}",
+                "is_moving": any(order["status"] in AWAITING_SELLER or order["waits_for_others"] for order in orders),
+                "is_guest": checkout.list_checkout_orders(tx, access_token)[0].side == GUEST_SIDE,
+                "left": int(left_in_cart)
+                if left_in_cart.isascii() and left_in_cart.isdigit() and len(left_in_cart) < 4
+                else None,
+                "days": node.context.config.guest_days,
+                "is_asked": tx.notifications.get_email_consent(checkout.hash_access_token(access_token))
+                is GuestEmailConsent.PENDING,
+                "trouble": error_message,
+            }
+
+        response = mark_no_store(
+            await render_page(node, catalog_cache, request, "bought.html", build, status=400 if error_message else 200)
+        )
+        response.headers["X-Robots-Tag"] = "noindex"
+        return response
+
+    def find_alternatives(
+        tx: Transaction, catalog: CatalogReader, orders: list[Json]
+    ) -> Mapping[tuple[str, str], list[Json]]:
+        """Return other sellers' offers for items that a seller cannot supply."""
+        unavailable = [
+            (order["member"], line["sku"])
+            for order in orders
+            for line in (order["asked"] if order["status"] == "refused" else _get_unavailable_lines(order))
+        ]
+        return {
+            key: filter_in_stock(find_alternative_offers(get_search_service(), tx, catalog, *key))
+            for key in unavailable[:MAX_ALTERNATIVE_LOOKUPS]
+        }
+
+    async def post_order_event(request: web.Request) -> web.Response:
+        """Add the buyer's event to one of the orders."""
+        csrf.check_origin(request, node.context.config.public_url)
+        access_token, form = (
+            request.match_info["link"],
+            {name: str(value) for name, value in (await request.post()).items()},
+        )
+        if not await can_access(request, access_token):
+            return mark_no_store(see_other("/login"))
+
+        def add_event(tx: Transaction) -> tuple[None, PostCommit]:
+            return checkout.submit_buyer_event(
+                tx, node.context, access_token, form.get("order", ""), *_parse_buyer_event(form)
+            )
+
+        try:
+            await node.run_action(add_event)
+        except NodeError as error:
+            if error.status == 404:
+                raise
+            is_rejection = error.problem in set(RejectionReason)
+            return await render_orders(
+                request,
+                access_token,
+                order_labels.describe_rejection(RejectionReason(error.problem)) if is_rejection else str(error),
+            )
+        return mark_no_store(see_other(f"/order/{access_token}#{form['order']}"))
+
+    async def erase_customer_data(request: web.Request) -> web.Response:
+        """Erase a guest's personal data."""
+        csrf.check_origin(request, node.context.config.public_url)
+        access_token = request.match_info["link"]
+        message = _("Please erase my name and address as soon as the law lets you.")
+        await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token, message))
+        return mark_no_store(see_other("/basket/erased"))
+
+    async def show_erased(request: web.Request) -> web.Response:
+        """Confirm that the guest's data was erased."""
+        return mark_no_store(await render_page(node, catalog_cache, request, "erased.html", lambda *_unused: {}))
+
+    async def show_opt_in(request: web.Request) -> web.Response:
+        """Show the opt-in form for order emails. Confirming requires a POST because mail scanners follow links."""
+        code = request.match_info["code"]
+        await node.read(order_notifications.resolve_opt_in_code, node.context, code)
+        return mark_no_store(
+            await render_page(
+                node, catalog_cache, request, "reader.html", lambda *_unused: {"place": f"/order/news/{code}"}
+            )
+        )
+
+    async def confirm_opt_in(request: web.Request) -> web.Response:
+        """Enable order emails and redirect to the order."""
+        csrf.check_origin(request, node.context.config.public_url)
+        access_token = await node.write(order_notifications.confirm_opt_in, node.context, request.match_info["code"])
+        return mark_no_store(see_other(f"/order/{access_token}"))
+
+    async def download_order_record(request: web.Request) -> web.Response:
+        """Download an order as a self-verifying file."""
+        access_token, order = request.match_info["link"], request.match_info["order"]
+        if not await can_access(request, access_token):
+            return mark_no_store(see_other("/login"))
+        membership = await node.write(
+            lambda _: node.context.require_membership()
+        )  # read on the writer thread, so its block is already committed
+
+        def build(tx: Transaction) -> bytes:
+            return order_file.export_order_record(
+                tx, membership, checkout.get_checkout_order(tx, access_token, order).thread_id
+            )
+
+        headers = {"Content-Disposition": f'attachment; filename="order-{order[:8]}.coopnode"'}
+        return mark_no_store(
+            web.Response(body=await node.read(build), content_type="application/octet-stream", headers=headers)
+        )
+
+    async def show_verify_form(request: web.Request) -> web.Response:
+        """Show the upload form for verifying an order record."""
+        return await render_verification(request, None, "")
+
+    async def verify_order_record(request: web.Request) -> web.Response:
+        """Verify an uploaded order record and show its contents. Nothing is stored."""
+        csrf.check_origin(request, node.context.config.public_url)
+        file = (await request.post()).get("file")
+        data = file.file.read() if isinstance(file, web.FileField) else b""
+        membership = await node.write(lambda _: node.context.require_membership())
+        try:
+            order = await node.read(
+                lambda tx: order_file.verify_order_record(
+                    membership, CatalogReader(tx, node.context, catalog_cache), data
+                )
+            )
+        except InvalidInputError as error:
+            return await render_verification(request, None, str(error))
+        return await render_verification(request, order, "")
+
+    async def render_verification(request: web.Request, order: Json | None, error_message: str) -> web.Response:
+        def build(*_unused: object) -> Json:
+            return {"order": order, "trouble": error_message}
+
+        return mark_no_store(
+            await render_page(node, catalog_cache, request, "kept.html", build, status=400 if error_message else 200)
+        )
+
+    async def show_document(request: web.Request) -> web.StreamResponse:
+        """Show one of an order's documents, or download it with `format=ubl`."""
+        access_token, order = request.match_info["link"], request.match_info["order"]
+        if not await can_access(request, access_token):
+            return mark_no_store(see_other("/login"))
+
+        def find_thread_id(tx: Transaction) -> bytes:
+            return checkout.get_checkout_order(tx, access_token, order).thread_id
+
+        response = mark_no_store(
+            await invoices.render_document(
+                node, catalog_cache, request, find_thread_id, f"/order/{access_token}#{order}"
+            )
+        )
+        response.headers["X-Robots-Tag"] = "noindex"
+        return response
+
+    async def can_access(request: web.Request, access_token: str) -> bool:
+        """Return whether these are guest orders or the member is logged in. Raises NotFoundError."""
+        order_rows = await node.read(checkout.list_checkout_orders, access_token)
+        return order_rows[0].side == GUEST_SIDE or await auth.is_logged_in(request)
+
+    yield web.get("/order/check", show_verify_form)
+    yield web.post("/order/check", verify_order_record)
+    yield web.get("/order/{link}", show_orders)
+    yield web.post("/order/{link}", post_order_event)
+    yield web.post("/order/{link}/erase", erase_customer_data)
+    yield web.get("/order/{link}/{order}/file", download_order_record)
+    yield web.get("/order/news/{code}", show_opt_in)
+    yield web.post("/order/news/{code}", confirm_opt_in)
+    yield web.get("/order/{link}/{order}/{paper:order|confirmation}", show_document)
+    yield web.get("/order/{link}/{order}/{paper:parcel|invoice|credit}/{number}", show_document)
+    yield web.get("/basket/erased", show_erased)
+
+
+def _get_unavailable_lines(order: Json) -> list[Json]:
+    """Return the lines that a pending quote cannot supply as requested."""
+    if order["status"] != "quoted":
+        return []
+    titles = {line["sku"]: line["title"] for line in order["asked"]}
+    quantities = {line["sku"]: line["packs"] for line in order["lines"]}
+    return [
+        {"sku": sku, "title": titles.get(sku, sku), "packs": quantities.get(sku, 0), "lacks": reason}
+        for sku, reason in order["quote"]["lacks"]
+    ]
+
+
+def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[str, Any]]:
+    """Parse the buyer's form into an event kind and its data. Raises InvalidInputError."""
+    name = form.get("step", "")
+    if name not in BUYER_EVENT_KINDS:
+        raise InvalidInputError(_("Nothing was changed: this page was damaged on its way. Open it again."))
+    kind, text = OrderEventKind(name), form.get("text", "").replace("\r\n", "\n").strip()
+    if kind is OrderEventKind.PLACE_ORDER:
+        number, _unused, minor = form.get("delivery", "").partition(":")
+        return kind, {"delivery": _parse_int(number), "total_minor": _parse_int(minor), "quote": form.get("quote", "")}
+    if kind in (OrderEventKind.COMMENT, OrderEventKind.DISPUTE) and not text:
+        raise InvalidInputError(_("Write what you want to say."))
+    data: dict[str, Any] = {}
+    if text:
+        data["why" if kind in (OrderEventKind.CANCEL, OrderEventKind.REQUEST_RETURN) else "text"] = (
+            text[:500] if kind is OrderEventKind.CANCEL else text
+        )
+    if kind is OrderEventKind.REQUEST_RETURN:
+        rows = [
+            (int(field[5:]), _parse_int(quantity))
+            for field, quantity in form.items()
+            if _is_line_field(field) and quantity.strip()
+        ]
+        data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
+        if not data["lines"] or not text:
+            raise InvalidInputError(_("Say how many you give back, and why."))
+    if kind is OrderEventKind.RECEIVE and form.get("parcel"):
+        data["parcel"] = _parse_int(form["parcel"])
+    return kind, data
+
+
+def _is_line_field(name: str) -> bool:
+    """Return whether a form field holds the quantity for an order line."""
+    return name.startswith("packs") and name[5:].isascii() and name[5:].isdigit() and len(name) < 10
+
+
+def _parse_int(text: str) -> int:
+    digits = text.strip()
+    if not (digits.isascii() and digits.isdigit() and len(digits) <= 15):
+        raise InvalidInputError(_("Write how many you want as a whole number, such as 3."))
+    return int(digits)

@@ -1,0 +1,69 @@
+"""Routes of all web pages, plus static files and language selection."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache
+from coopnode.common import i18n
+from coopnode.common.errors import NotFoundError
+from coopnode.node.runtime import NodeRuntime
+from coopnode.web.admin import routes
+from coopnode.web.rendering.templates import LANGUAGE_COOKIE, read_static_file
+from coopnode.web.services.checkout import CheckoutService
+from coopnode.web.services.shopping import ShoppingService
+from coopnode.web.shop import cart, catalog, goal_rooms, governance, guides, members, orders, storefronts, trips
+from coopnode.web.shop import shopping as shopping_pages
+
+STATIC_FILES = {
+    "style.css": "text/css",
+    "icon.svg": "image/svg+xml",
+    "page.js": "text/javascript",
+    "own.js": "text/javascript",
+    "list.js": "text/javascript",
+}
+YEAR_S = 365 * 86_400
+
+
+def create_routes(
+    node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService, checkout: CheckoutService
+) -> Iterator[web.RouteDef]:
+    """Return the routes of all web pages."""
+    yield from catalog.create_routes(node, cache)
+    yield from shopping_pages.create_routes(node, cache, shopping)
+    yield from trips.create_routes(node, cache, shopping)
+    yield from cart.create_routes(node, cache, checkout)
+    yield from orders.create_routes(node, cache)
+    yield from goal_rooms.create_routes(node, cache, checkout)
+    yield from members.create_routes(node, cache)
+    yield from storefronts.create_routes(node, cache)
+    yield from governance.create_routes(node, cache)
+    yield from guides.create_routes(node, cache)
+    yield from routes.create_routes(node, cache, shopping)
+    yield web.get("/language/{language}", set_language)
+    for name in STATIC_FILES:
+        yield web.get(f"/static/{name}", _serve_static_file)
+
+
+async def set_language(request: web.Request) -> web.Response:
+    """Store the visitor's language in a cookie and redirect to `to`."""
+    language = request.match_info["language"]
+    if language not in i18n.LANGUAGES:
+        raise NotFoundError("These pages are not there in this language.")
+    next_path = request.query.get("to", "/")
+    # Prevent open redirects: "//" and "/\" start a URL on another host.
+    if not next_path.startswith("/") or next_path[1:2] in ("/", "\\"):
+        next_path = "/"
+    response = web.Response(status=303, headers={"Location": next_path})
+    response.set_cookie(LANGUAGE_COOKIE, language, max_age=YEAR_S, httponly=True, samesite="Lax")
+    return response
+
+
+async def _serve_static_file(request: web.Request) -> web.Response:
+    """Serve a static file. URLs that include a content hash are cached as immutable."""
+    name = request.path.rpartition("/")[2]
+    cache_control = f"max-age={YEAR_S}, immutable" if "v" in request.query else "max-age=3600"
+    headers = {"Content-Type": f"{STATIC_FILES[name]}; charset=utf-8", "Cache-Control": cache_control}
+    return web.Response(body=read_static_file(name), headers=headers)

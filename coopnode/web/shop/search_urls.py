@@ -1,0 +1,231 @@
+"""Search URL parameters, and the links that add or remove filters.
+
+The URL holds all search state. Each filter is a link to the same search with one parameter changed, so it works without
+JavaScript and can be bookmarked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from urllib.parse import urlencode
+
+from coopnode.catalog import locations
+from coopnode.catalog.models import SearchFacet, SearchLocation, SearchQuery, SearchResults, SearchSort
+from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
+from coopnode.common.errors import InvalidInputError
+from coopnode.common.i18n import _
+from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
+from coopnode.web.rendering import filters
+
+SEARCH_PARAMS = ("q", "category", "brand", "seller", "price", "stock", "criterion", "near", "within", "sort")
+"""Supported parameters, in the order they appear in URLs."""
+ANY = ""
+WITHIN_KM = (2, 5, 10, 25, 50, 100)
+"""Search radius options."""
+
+
+_DEPENDENT_PARAMS = {"near": ("near", "within")}
+"""Parameters that are removed together."""
+
+
+@dataclass(frozen=True, slots=True)
+class FilterLink:
+    """A filter or sort link with its label and number of results."""
+
+    text: str
+    path: str
+    count: int | None = None
+    is_chosen: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class FilterGroup:
+    """The filter links of one facet."""
+
+    name: str
+    title: str
+    choices: tuple[FilterLink, ...]
+
+
+class SearchParams:
+    """The search described by a URL's query string."""
+
+    def __init__(self, query: Mapping[str, str]) -> None:
+        """Parse a query string. Raises InvalidInputError if it is invalid."""
+        self._params = {name: value for name in SEARCH_PARAMS if (value := query.get(name, ANY).strip())}
+        self._cursor = query.get("after", "")
+        self.explains = query.get("why") == "1"
+        if self._params.get("within", str(WITHIN_KM[0])) not in map(str, WITHIN_KM):
+            raise _invalid_url_error()
+
+    @property
+    def text(self) -> str:
+        """The search text."""
+        return self._params.get("q", "")
+
+    @property
+    def near(self) -> str:
+        """The origin for distances: a hex member ID or a location as entered."""
+        return self._params.get("near", ANY)
+
+    @property
+    def within_m(self) -> int | None:
+        """The search radius, if any."""
+        return int(self._params["within"]) * 1_000 if "within" in self._params else None
+
+    def to_query(self, limit: int, near: SearchLocation | None = None) -> SearchQuery:
+        """Return the search query. `near` is the resolved location, if known."""
+        get_param = self._params.get
+        low, high = _parse_price_range(get_param("price", ANY))
+        seller = get_param("seller", ANY)
+        try:
+            sort = SearchSort(get_param("sort", SearchSort.RELEVANCE))
+            member_id = bytes.fromhex(seller) if seller else None
+        except ValueError:
+            raise _invalid_url_error() from None
+        category = tuple(get_param("category", ANY).split(CATEGORY_SEPARATOR)) if "category" in self._params else ()
+        return SearchQuery(
+            text=self.text,
+            category=category,
+            brand=get_param("brand", ANY),
+            seller=member_id,
+            price_from=low,
+            price_to=high,
+            in_stock="stock" in self._params,
+            criteria=tuple(filter(None, (get_param("criterion", ANY),))),
+            near=near,
+            sort=SearchSort.RELEVANCE if sort is SearchSort.DISTANCE and near is None else sort,
+            limit=limit,
+            cursor=self._cursor,
+            explain=self.explains,
+        )
+
+    def path(self, **changed: str) -> str:
+        """Return the URL of the first page of this search with some parameters changed."""
+        params = {name: value for name, value in (self._params | changed).items() if value}
+        return "/?" + urlencode({"q": "", **params})
+
+    def next_page_path(self, cursor: str) -> str:
+        """Return the URL of the next page."""
+        return f"{self.path()}&{urlencode({'after': cursor})}"
+
+    def get_hidden_fields(self, *excluded: str) -> list[tuple[str, str]]:
+        """Return the current parameters, except `excluded`, for use as hidden form fields."""
+        return [
+            ("q", self.text),
+            *((name, value) for name, value in self._params.items() if name not in ("q", *excluded)),
+        ]
+
+    # Links
+
+    def get_active_filters(self, get_name: Callable[[str], str], currency: str) -> list[FilterLink]:
+        """Return the active filters, each linking to the search without it."""
+        return [
+            FilterLink(
+                self._format_label(name, value, get_name, currency),
+                self.path(**dict.fromkeys(_DEPENDENT_PARAMS.get(name, (name,)), ANY)),
+            )
+            for name, value in self._params.items()
+            if name not in ("q", "sort")
+        ]
+
+    def get_filter_groups(self, results: SearchResults, get_name: Callable[[str], str]) -> list[FilterGroup]:
+        """Return the facets that offer a choice."""
+        groups = [self._build_filter_group(facet, get_name, results.currency) for facet in results.facets]
+        order = ("category", "stock", "price", "brand", "seller", "criterion")
+        return sorted((group for group in groups if group is not None), key=lambda group: order.index(group.name))
+
+    def get_sort_links(self, currency: str) -> list[FilterLink]:
+        """Return the sort options. Price sorting is omitted if there is no `currency`."""
+        current = self._params.get("sort", SearchSort.RELEVANCE)
+        labels = {
+            SearchSort.RELEVANCE: _("Best match") if self.text else _("Draw of the day"),
+            SearchSort.PRICE: _("Price"),
+            SearchSort.UNIT_PRICE: _("Price per kg, l or piece"),
+            SearchSort.DISTANCE: _("Distance"),
+            SearchSort.FRESHNESS: _("Latest word"),
+        }
+        return [
+            FilterLink(
+                text, self.path(sort=ANY if sort is SearchSort.RELEVANCE else sort.value), is_chosen=current == sort
+            )
+            for sort, text in labels.items()
+            if (currency or sort not in (SearchSort.PRICE, SearchSort.UNIT_PRICE))
+            and (self.near or sort is not SearchSort.DISTANCE)
+        ]
+
+    def _build_filter_group(
+        self, facet: SearchFacet, get_name: Callable[[str], str], currency: str
+    ) -> FilterGroup | None:
+        selected = self._params.get(facet.name, ANY)
+        choices = tuple(
+            FilterLink(
+                self._format_label(facet.name, bucket.value, get_name, currency, short=True),
+                self.path(**{facet.name: ANY if bucket.value == selected else bucket.value}),
+                bucket.count,
+                bucket.value == selected,
+            )
+            for bucket in facet.counts
+        )
+        if not choices or (len(choices) == 1 and facet.name not in ("stock", "category", "criterion") and not selected):
+            return None
+        titles = {
+            "category": _("Category"),
+            "brand": _("Brand"),
+            "seller": _("Seller"),
+            "price": _("Price"),
+            "stock": _("Stock"),
+            "criterion": _("Vouched for by members"),
+        }
+        return FilterGroup(facet.name, titles[facet.name], choices)
+
+    @staticmethod
+    def _format_label(
+        name: str, value: str, get_name: Callable[[str], str], currency: str, *, short: bool = False
+    ) -> str:
+        if name == "near":
+            if locations.parse_coordinates(value):
+                return _("near you")
+            return _("near {name}", name=get_name(value) if is_member_id(value) else value)
+        if name == "within":
+            return _("up to {distance} away", distance=filters.format_distance(int(value) * 1_000))
+        if name == "seller":
+            return get_name(value)
+        if name == "stock":
+            return _("In stock")
+        if name == "price":
+            return _format_price_range(*_parse_price_range(value), currency)
+        return (
+            value.split(CATEGORY_SEPARATOR)[-1]
+            if name == "category" and short
+            else value.replace(CATEGORY_SEPARATOR, " › ")
+        )
+
+
+def is_member_id(text: str) -> bool:
+    """Return whether the text is a hex member ID."""
+    return len(text) == 2 * MEMBER_ID_BYTES and not text.strip("0123456789abcdef")
+
+
+def _invalid_url_error() -> InvalidInputError:
+    return InvalidInputError("This address is damaged. Search anew.")
+
+
+def _parse_price_range(text: str) -> tuple[int | None, int | None]:
+    """Parse "1000-1999" or "5000-" in minor units. Raises InvalidInputError."""
+    low, dash, high = text.partition("-")
+    numbers = [number for number in (low, high) if number]
+    if text and not (
+        dash and numbers and all(number.isascii() and number.isdigit() and len(number) < 16 for number in numbers)
+    ):
+        raise _invalid_url_error()
+    return int(low) if low else None, int(high) if high else None
+
+
+def _format_price_range(low: int | None, high: int | None, currency: str) -> str:
+    if high is None:
+        return _("{price} and more", price=filters.format_money(low or 0, currency))
+    if not low:
+        return _("up to {price}", price=filters.format_money(high + 1, currency))
+    return _("{low} to {high}", low=filters.format_money(low, currency), high=filters.format_money(high + 1, currency))

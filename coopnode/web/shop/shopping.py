@@ -1,0 +1,156 @@
+"""Shopping list pages for guests and members: enter a list, view matches and choose products.
+
+Lists are not stored. All state is encoded in a form field and round-trips through the browser, so no login is needed.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from aiohttp import web
+from aiohttp.web import FileField
+
+from coopnode.catalog.models import SearchQuery
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _
+from coopnode.common.schemas import Json
+from coopnode.node.runtime import NodeRuntime
+from coopnode.shopping import models as shopping_models
+from coopnode.shopping import operations as shopping_operations
+from coopnode.shopping.match_models import LineMatch, LinePreference
+from coopnode.shopping.models import ShoppingList
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth, get_flash_message
+from coopnode.web.api import catalog as catalog_api
+from coopnode.web.middleware import csrf
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.services import listings
+from coopnode.web.services.shopping import ShoppingService
+
+PATH = "/list"
+RFQS_PER_PAGE = 50
+MultiForm = Mapping[str, Sequence[str]]
+"""Form values by field name. An uploaded file is represented by its text."""
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> list[web.RouteDef]:
+    """Return the shopping list page routes."""
+    auth = AdminAuth(node, cache)
+
+    async def show_list_form(request: web.Request) -> web.Response:
+        """Show the list form. A script prefills it when opened from a shared link."""
+        return await render_page(
+            node, cache, request, "list.html", lambda *_unused: {"text": "", "trouble": "", "to": PATH}
+        )
+
+    async def show_matches(request: web.Request) -> web.Response:
+        """Show the offers for a list, given as `text`, a `file`, or an encoded `list` with choices."""
+        form: MultiForm = {}
+        try:
+            form = await read_multi_form(request)
+            shopping_list = await apply_saved_choices(request, form, parse_list_form(form))
+            buyer_id = await auth.get_buyer_id(request)
+            matches = await shopping.match_list(
+                shopping_list, SearchQuery(excluded_seller=buyer_id), for_member=buyer_id is not None
+            )
+        except NodeError as error:
+            error_message, text = str(error), _get_text(form, "text")
+            return await render_page(
+                node,
+                cache,
+                request,
+                "list.html",
+                lambda *_unused: {"text": text, "trouble": error_message, "to": PATH},
+                status=400,
+            )
+
+        def build(_tables: Transaction, catalog: CatalogReader) -> Json:
+            return {
+                "brought": shopping_list,
+                "link_text": shopping_models.encode_list_link(shopping_list),
+                "matches": matches,
+                "found": sum(bool(match.acceptable_products) for match in matches),
+                "total": _get_cheapest_total(matches),
+                "coverage": catalog.get_coverage(),
+                "note": listings.get_partial_replica_note(node, catalog),
+            }
+
+        return await render_page(node, cache, request, "matches.html", build)
+
+    async def apply_saved_choices(request: web.Request, form: MultiForm, shopping_list: ShoppingList) -> ShoppingList:
+        """Save the member's product choices and merge in earlier ones. Guests' choices exist only in their link."""
+        if not await auth.is_authorized_form(request, _get_text(form, csrf.CSRF_FIELD)):
+            return shopping_list
+        keys = {shopping_models.get_line_key(line) for line in shopping_list.parse_lines()}
+        if any(name.startswith("shown") for name in form):
+            await node.write(shopping_operations.save_preferences, shopping_list, sorted(keys))
+        saved = {
+            key: choice
+            for key, choice in (await node.read(shopping_operations.load_preferences)).items()
+            if key in keys
+        }
+        return replace(shopping_list, preferences=saved | dict(shopping_list.preferences))
+
+    async def show_rfqs(request: web.Request) -> web.Response:
+        """Show the members' open requests."""
+        offset = catalog_api.parse_int_param(request, "offset", 0, 0, catalog_api.MAX_ROW_OFFSET)
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            rfq_page = catalog_api.get_rfq_page(node, tx, catalog, RFQS_PER_PAGE, offset, help_last=True)
+            return rfq_page | {"done": get_flash_message(request.query.get("done", ""))}
+
+        return await render_page(node, cache, request, "wanted.html", build)
+
+    return [web.get(PATH, show_list_form), web.post(PATH, show_matches), web.get("/wanted", show_rfqs)]
+
+
+async def read_multi_form(request: web.Request) -> MultiForm:
+    """Read the posted form. Raises InvalidInputError if an uploaded file is not text."""
+    form: dict[str, list[str]] = {}
+    for name, value in (await request.post()).items():
+        if isinstance(value, str):
+            form.setdefault(name, []).append(value)
+        elif isinstance(value, FileField) and value.filename:
+            form[name] = [shopping_models.decode_text_file(value.file.read())]
+    return form
+
+
+def parse_list_form(form: MultiForm) -> ShoppingList:
+    """Parse a list and the choices made on the previous page. Raises InvalidInputError."""
+    link, text = _get_text(form, "list"), _get_text(form, "text")
+    shopping_list = shopping_models.decode_list_link(link) if link else ShoppingList()
+    if "text" in form:
+        shopping_list = replace(shopping_list, text=text)
+    if "file" in form:
+        shopping_list = replace(shopping_list, text=_get_text(form, "file"))
+    if not shopping_list.text.strip():
+        raise InvalidInputError(_("Write down what you need, one thing a line."))
+    for index, line in enumerate(shopping_list.parse_lines()):
+        if shown := _get_product_numbers(form, f"shown{index}"):
+            selected = _get_product_numbers(form, f"take{index}")
+            if selected != _get_product_numbers(form, f"ticked{index}"):
+                choice = LinePreference() if selected == shown else LinePreference(selected, shown - selected)
+                shopping_list = shopping_list.with_preference(line, choice)
+    return shopping_list
+
+
+def _get_text(form: MultiForm, name: str) -> str:
+    return form[name][0] if name in form else ""
+
+
+def _get_product_numbers(form: MultiForm, name: str) -> frozenset[int]:
+    """Return the product numbers in a field, which may be repeated."""
+    tokens = " ".join(form.get(name, ())).split()
+    return frozenset(int(token) for token in tokens if token.isascii() and token.isdigit() and len(token) <= 20)
+
+
+def _get_cheapest_total(matches: Sequence[LineMatch]) -> Json | None:
+    """Return the total of the cheapest offers, or None if nothing has a price."""
+    sums: Counter[str] = Counter()
+    for product in filter(None, (match.cheapest_product for match in matches)):
+        if product.best_offer.cost_minor is not None:
+            sums[product.best_offer.listing["price"]["currency"]] += product.best_offer.cost_minor
+    return {"currency": (currency := max(sums, key=lambda name: sums[name])), "minor": sums[currency]} if sums else None

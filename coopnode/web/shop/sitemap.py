@@ -1,0 +1,138 @@
+"""robots.txt, sitemaps and the OpenSearch description.
+
+Only public pages are listed. A sitemap holds at most 50,000 URLs, so each member's listings are sharded by hash prefix,
+independently of other members.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from datetime import UTC, datetime
+from xml.sax.saxutils import escape
+
+from aiohttp import web
+
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import parse_member_id
+from coopnode.node.runtime import NodeRuntime
+from coopnode.storage import Transaction
+from coopnode.web.api.catalog import get_site_url, require_coop
+from coopnode.web.shop.json_ld import get_listing_url
+
+MAX_URLS_PER_SHARD = 40_000
+"""Leaves a margin below the limit of 50,000, since shards are uneven."""
+HEX_DIGITS = "0123456789abcdef"
+_XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n'
+_SITEMAP_NAMESPACE = 'xmlns="http://www.sitemaps.org/schemas/sitemap/0.9"'
+STATIC_PAGES = ("/", "/members", "/about", "/votes", "/policy", "/minutes")
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteDef]:
+    """Return the sitemap routes."""
+
+    async def get_robots_txt(_: web.Request) -> web.Response:
+        """Return robots.txt."""
+        disallowed = "".join(
+            f"Disallow: {path}\n" for path in ("/api/", "/coop/", "/basket", "/order/", "/room/", "/dates/")
+        )
+        text = f"User-agent: *\n{disallowed}\nSitemap: {get_site_url(node)}/sitemap.xml\n"
+        return web.Response(text=text, content_type="text/plain")
+
+    async def get_sitemap_index(_: web.Request) -> web.Response:
+        """Return the sitemap index: the co-op's pages and each member's shards."""
+        members = await node.read(lambda tx: CatalogReader(tx, node.context, cache).list_members())
+        pages_entry = f"<sitemap><loc>{get_site_url(node)}/sitemap/pages.xml</loc></sitemap>"
+        return _xml_response(
+            "sitemapindex",
+            [
+                pages_entry,
+                *(
+                    _format_sitemap_entry(get_site_url(node), member, shard)
+                    for member in members
+                    for shard in _get_shards(member)
+                ),
+            ],
+        )
+
+    async def get_pages_sitemap(_: web.Request) -> web.Response:
+        """Return the sitemap of the co-op's pages and member profiles."""
+        ids = [member_id.hex() for member_id in sorted(require_coop(node).roster.current)]
+        return _xml_response(
+            "urlset",
+            [
+                _format_url_entry(get_site_url(node) + path)
+                for path in (*STATIC_PAGES, *(f"/members/{member_hex}" for member_hex in ids))
+            ],
+        )
+
+    async def get_listings_sitemap(request: web.Request) -> web.Response:
+        """Return one shard of a member's listing URLs."""
+        member_id, shard = parse_member_id(request.match_info["member"]), request.match_info["part"]
+
+        def build(tx: Transaction) -> list[str]:
+            catalog = CatalogReader(tx, node.context, cache)
+            if shard not in _get_shards(catalog.get_member(member_id)):
+                raise NotFoundError("There is no such part of the sitemap (any more).")
+            prefix = "" if shard == "all" else shard
+            skus = catalog.list_skus_by_hash_prefix(member_id, prefix)
+            return [
+                _format_url_entry(get_listing_url({"member": member_id.hex(), "sku": sku}, get_site_url(node)))
+                for sku in skus
+            ]
+
+        return _xml_response("urlset", await node.read(build))
+
+    async def get_opensearch_description(_: web.Request) -> web.Response:
+        """Return the OpenSearch 1.1 description."""
+        name, site_url = require_coop(node).roster.name, escape(get_site_url(node))
+        body = [
+            f"<ShortName>{escape(name[:16])}</ShortName>",
+            f"<Description>What the members of {escape(name)} sell</Description>",
+            "<InputEncoding>UTF-8</InputEncoding>",
+            f'<Image type="image/svg+xml">{site_url}/static/icon.svg</Image>',
+            f'<Url type="text/html" template="{site_url}/?q={{searchTerms}}"/>',
+            f'<Url type="application/json" indexOffset="0" template="{site_url}/api/v1/listings?'
+            'q={searchTerms}&amp;offset={startIndex?}"/>',
+        ]
+        return _xml_response(
+            "OpenSearchDescription",
+            body,
+            namespace='xmlns="http://a9.com/-/spec/opensearch/1.1/"',
+            content_type="application/opensearchdescription+xml",
+        )
+
+    yield web.get("/robots.txt", get_robots_txt)
+    yield web.get("/sitemap.xml", get_sitemap_index)
+    yield web.get("/sitemap/pages.xml", get_pages_sitemap)
+    yield web.get("/sitemap/{member}/{part}.xml", get_listings_sitemap)
+    yield web.get("/opensearch.xml", get_opensearch_description)
+
+
+def _get_shards(member: Json) -> list[str]:
+    """Return a member's shard names: "all", or hash prefixes."""
+    shards = ["all"] if member["listings"] else []
+    if member["listings"] > MAX_URLS_PER_SHARD:
+        shards = list(HEX_DIGITS)
+    while len(shards) * MAX_URLS_PER_SHARD < member["listings"]:
+        shards = [shard + digit for shard in shards for digit in HEX_DIGITS]
+    return shards
+
+
+def _format_sitemap_entry(site_url: str, member: Json, shard: str) -> str:
+    changed = datetime.fromtimestamp(member["as_of_ms"] / 1000, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return (
+        f"<sitemap><loc>{site_url}/sitemap/{member['member']}/{shard}.xml</loc><lastmod>{changed}</lastmod></sitemap>"
+    )
+
+
+def _format_url_entry(url: str) -> str:
+    return f"<url><loc>{escape(url)}</loc></url>"
+
+
+def _xml_response(
+    root: str, lines: Iterable[str], *, namespace: str = _SITEMAP_NAMESPACE, content_type: str = "application/xml"
+) -> web.Response:
+    text = "\n".join([f"{_XML_DECLARATION}<{root} {namespace}>", *lines, f"</{root}>\n"])
+    return web.Response(text=text, content_type=content_type)

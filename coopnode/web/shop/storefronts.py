@@ -1,0 +1,159 @@
+"""Storefront pages: a member's shop under its own branding.
+
+A storefront shows the member's listings and licensed listings of others, at their usual prices and stock. Items added
+to the cart record the referring storefront. Every node serves every member's storefronts.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+from functools import cache
+from urllib.parse import quote
+
+from aiohttp import web
+
+from coopnode.catalog import shipping_terms
+from coopnode.catalog.models import ProductGrouping, SearchQuery
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
+from coopnode.catalog.search_service import SearchService
+from coopnode.common.errors import NotFoundError
+from coopnode.common.schemas import Json
+from coopnode.core.rpc import parse_member_id
+from coopnode.node.runtime import NodeRuntime
+from coopnode.sales.cart.models import StorefrontReferral
+from coopnode.sales.orders.views import serialize_money
+from coopnode.sales.storefronts import views as storefront_views
+from coopnode.storage import Transaction
+from coopnode.web.api import catalog
+from coopnode.web.rendering import colors
+from coopnode.web.rendering.filters import get_gross_price_minor
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.shop.catalog import format_products, get_category_counts
+
+LISTINGS_PER_PAGE = 24
+_HEX_COLOR = re.compile("[0-9a-f]{6}")
+_SEARCHED_FIELDS = ("title", "brand", "words", "member_name")
+
+
+def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.RouteDef]:
+    """Return the storefront page routes."""
+
+    @cache
+    def get_search_service() -> SearchService:
+        return SearchService(node.indexer, node.context)
+
+    async def show_own_storefront(request: web.Request) -> web.Response:
+        """Show a storefront of this node's member. Query parameters: `q`, `category`, `after`."""
+        name = request.match_info["name"]
+        return await render_storefront(request, node.context.member_id, name, f"/shop/{quote(name)}")
+
+    async def show_member_storefront(request: web.Request) -> web.Response:
+        """Show any member's storefront."""
+        member_id = parse_member_id(request.match_info["member"])
+        return await render_storefront(
+            request, member_id, request.match_info["name"], get_storefront_path(member_id, request.match_info["name"])
+        )
+
+    async def render_storefront(request: web.Request, member_id: bytes, name: str, path: str) -> web.Response:
+        text, category = catalog.parse_search_text(request), request.query.get("category", "")[:300]
+
+        def build(tx: Transaction, catalog: CatalogReader) -> Json:
+            storefront = storefront_views.get_storefront(tx, node.context, member_id, name)
+            sections = storefront_views.load_sections(tx, node.context, member_id, name)
+            curated = storefront_views.serialize_sections(tx, node.context, catalog, member_id, sections)
+            query = SearchQuery(
+                text,
+                category=tuple(category.split(CATEGORY_SEPARATOR)) if category else (),
+                seller=member_id,
+                grouping=ProductGrouping.NONE,
+                limit=LISTINGS_PER_PAGE,
+                cursor=request.query.get("after", ""),
+            )
+            results = get_search_service().search(tx, query)
+            curated_matches = (
+                _search_curated(curated, text, member_id.hex()) if text and not request.query.get("after") else []
+            )
+            return {
+                "front": storefront,
+                "path": path,
+                "via": str(StorefrontReferral(member_id, name)),
+                "asked_text": text,
+                "category": category,
+                "shelves": get_category_counts(
+                    get_search_service().search(
+                        tx, SearchQuery(seller=member_id, grouping=ProductGrouping.NONE, limit=1)
+                    )
+                ),
+                "sections": []
+                if text or category
+                else [_add_bundle_total(section) for section in curated if not section["goes"]],
+                "beside": _get_related_sections(curated),
+                "found": curated_matches,
+                "products": format_products(catalog, results),
+                "total": results.total + len(curated_matches),
+                "cursor": results.cursor,
+                "seller": catalog.get_member(member_id),
+                "ways": [method.to_json() for method in shipping_terms.list_shipping_terms(tx, member_id)],
+            }
+
+        return await render_page(node, catalog_cache, request, "shop.html", build, cacheable=True)
+
+    return [
+        web.get("/shop/{name}", show_own_storefront),
+        web.get("/shop/{member}/{name}", show_member_storefront),
+        web.get("/look/{colour}.css", _serve_theme_css),
+    ]
+
+
+def get_storefront_path(member_id: bytes, name: str) -> str:
+    """Return a storefront's path, which is the same on every node."""
+    return f"/shop/{member_id.hex()}/{quote(name, safe='')}"
+
+
+async def _serve_theme_css(request: web.Request) -> web.Response:
+    """Return the stylesheet for a storefront's accent color."""
+    text = request.match_info["colour"]
+    if _HEX_COLOR.fullmatch(text) is None:
+        raise NotFoundError("There is no such colour.")
+    headers = {"Cache-Control": "public, max-age=86400"}
+    return web.Response(text=colors.build_theme_css(int(text, 16)), content_type="text/css", headers=headers)
+
+
+def _add_bundle_total(section: Json) -> Json:
+    """Add a bundle's total price as `whole`, which is None unless all its items are available."""
+    sums: Counter[str] = Counter()
+    for listing in section["articles"]:
+        if listing["price"]:
+            sums[listing["price"]["currency"]] += get_gross_price_minor(listing) * listing["packs"]
+    is_complete_bundle = section["together"] and not section["missing"] and all(map(_is_available, section["articles"]))
+    return section | {
+        "whole": [serialize_money(minor, currency) for currency, minor in sums.items()] if is_complete_bundle else None
+    }
+
+
+def _is_available(listing: Json) -> bool:
+    return bool(listing["price"]) and (not listing["stock"] or listing["stock"][0]["available"])
+
+
+def _get_related_sections(curated: Sequence[Json]) -> dict[tuple[str, str], list[Json]]:
+    """Return the accessory and alternative sections by the (member, SKU) they belong to."""
+    related: dict[tuple[str, str], list[Json]] = {}
+    for section in curated:
+        if section["of"] is not None and section["articles"]:
+            related.setdefault((section["of"]["member"], section["of"]["sku"]), []).append(section)
+    return related
+
+
+def _search_curated(curated: Sequence[Json], text: str, storefront_member: str) -> list[Json]:
+    """Return other sellers' listings that contain every search term. The index covers the member's own."""
+    search_terms = text.casefold().split()
+    matches: dict[tuple[str, str], Json] = {}
+    for section in curated:
+        for listing in section["articles"]:
+            haystack = " ".join(str(listing.get(name, "")) for name in _SEARCHED_FIELDS).casefold()
+            if listing["member"] != storefront_member and all(word in haystack for word in search_terms):
+                matches.setdefault((listing["member"], listing["sku"]), listing)
+    return list(matches.values())

@@ -1,0 +1,221 @@
+"""Trip planning pages: compare plans, show one in full, and download it as GPX or iCalendar.
+
+Nothing is stored. Plans are recomputed from the form on each request, so the form carries the departure time to make
+downloads match the page.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from coopnode.catalog.models import SearchLocation, SearchQuery
+from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import _
+from coopnode.common.money import currency_exponent
+from coopnode.common.schemas import Json
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.governance import parameters
+from coopnode.shopping import models as shopping_models
+from coopnode.shopping import opening_hours, trip_export
+from coopnode.shopping.models import ShoppingList
+from coopnode.shopping.planner.problem import PlanningMode
+from coopnode.shopping.problem_builder import TravelVehicle, TripOptions
+from coopnode.shopping.trips import ShoppingTrip
+from coopnode.storage import Transaction
+from coopnode.web.admin.auth import AdminAuth
+from coopnode.web.api import catalog as catalog_api
+from coopnode.web.rendering import member_map
+from coopnode.web.rendering.member_map import MapMarker
+from coopnode.web.rendering.templates import render_page
+from coopnode.web.services import listings
+from coopnode.web.services.shopping import ShoppingService
+from coopnode.web.shop.catalog import resolve_location
+from coopnode.web.shop.shopping import MultiForm, parse_list_form, read_multi_form
+
+PATH = "/list/plan"
+GUEST_SOLVER_S = 10
+"""Exact solver time allowed for a guest."""
+FIELDS = ("near", "end", "leave", "by", "stops", "km", "minutes", "budget", "mode", "prove")
+"""The trip form's fields, other than criteria."""
+_MAX_LIMITS = {"stops": 50, "km": 1_000, "minutes": 1_440, "budget": 1_000_000}
+START_ANCHOR, END_ANCHOR = "#start", "#end"
+
+
+@dataclass(frozen=True, slots=True)
+class TripForm:
+    """The submitted values of the trip form."""
+
+    fields: Mapping[str, str]
+    criteria: tuple[str, ...]
+
+    @classmethod
+    def from_form(cls, form: MultiForm) -> TripForm:
+        """Read the fields without validating them."""
+        return cls({name: form[name][0].strip() for name in FIELDS if name in form}, tuple(form.get("criterion", ())))
+
+    def __getitem__(self, name: str) -> str:
+        """Return a field's value, or "" if it is missing."""
+        return self.fields.get(name, "")
+
+    @property
+    def mode(self) -> PlanningMode:
+        """The selected optimization mode."""
+        return next((mode for mode in PlanningMode if mode.value == self["mode"]), PlanningMode.BEST)
+
+    def to_trip(self, catalog: CatalogReader, currency: str) -> TripOptions:
+        """Parse the trip, with its budget in `currency`. Raises InvalidInputError for a bad location or number."""
+        limits = {name: self._parse_limit(name) for name in _MAX_LIMITS}
+        return TripOptions(
+            self._parse_location(catalog, "near"),
+            self._parse_location(catalog, "end"),
+            opening_hours.parse_local_time(self["leave"]) if self["leave"] else None,
+            next((vehicle for vehicle in TravelVehicle if vehicle.value == self["by"]), TravelVehicle.CAR),
+            limits["stops"],
+            None if limits["km"] is None else limits["km"] * 1_000,
+            limits["minutes"],
+            None if limits["budget"] is None else limits["budget"] * 10 ** currency_exponent(currency),
+        )
+
+    def to_query_string(self, leave: str) -> str:
+        """Encode the form as a query string with the given departure time."""
+        values = {**self.fields, "leave": leave}
+        return urlencode([*values.items(), *(("criterion", criterion) for criterion in self.criteria)])
+
+    def _parse_location(self, catalog: CatalogReader, name: str) -> SearchLocation | None:
+        text = self[name]
+        location = resolve_location(catalog, text) if text else None
+        if text and location is None:
+            message = "No member says that it is in “{place}”. Type another town, or two numbers as maps show them."
+            raise InvalidInputError(_(message, place=text))
+        return location
+
+    def _parse_limit(self, name: str) -> int | None:
+        text = self[name]
+        if not text:
+            return None
+        if not (text.isascii() and text.isdigit() and len(text) < 9 and 0 < int(text) <= _MAX_LIMITS[name]):
+            raise InvalidInputError(_("Write limits as whole numbers, such as 3."))
+        return int(text)
+
+
+def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingService) -> list[web.RouteDef]:
+    """Return the trip planning routes."""
+    auth = AdminAuth(node, cache)
+
+    async def show_list_form(request: web.Request) -> web.Response:
+        """Show the list form. A script prefills it when opened from a link to a plan."""
+        return await render_page(
+            node, cache, request, "list.html", lambda *_unused: {"text": "", "trouble": "", "to": PATH}
+        )
+
+    async def show_plan(request: web.Request) -> web.Response:
+        """Show the plan for `mode` in full, with the alternatives for comparison."""
+        form = await read_multi_form(request)
+        trip_form = TripForm.from_form(form)
+        try:
+            shopping_list, trip, plans = await compute_plans(request, form, trip_form)
+        except NodeError as error:
+            return await render_error(request, form, str(error))
+        selected = plans[trip_form.mode]
+        trip_map = member_map.layout_map(_build_markers(selected, trip))
+        stop_anchors = [
+            START_ANCHOR,
+            *(f"#stop{number}" for number in range(len(selected.visits))),
+            START_ANCHOR if trip.end is None else END_ANCHOR,
+        ]
+
+        def build(_tables: Transaction, catalog: CatalogReader) -> Json:
+            leave = f"{selected.departure:%Y-%m-%dT%H:%M}"
+            return {
+                "link_text": shopping_models.encode_list_link(shopping_list),
+                "said": trip_form,
+                "wanted": len(shopping_list.parse_lines()),
+                "leave": leave,
+                "rest": trip_form.to_query_string(leave),
+                "plans": plans,
+                "chosen": selected,
+                "proof_s": GUEST_SOLVER_S,
+                "drawn": trip_map,
+                "way": "" if trip_map is None else member_map.build_route_path(trip_map, stop_anchors),
+                "criteria": parameters.get_criteria(catalog_api.require_coop(node).roster.policy),
+                "note": listings.get_partial_replica_note(node, catalog),
+            }
+
+        return await render_page(node, cache, request, "plan.html", build)
+
+    async def render_error(request: web.Request, form: MultiForm, message: str) -> web.Response:
+        text = form.get("text", [""])[0]
+        return await render_page(
+            node,
+            cache,
+            request,
+            "list.html",
+            lambda *_unused: {"text": text, "trouble": message, "to": "/list"},
+            status=400,
+        )
+
+    async def download_gpx(request: web.Request) -> web.Response:
+        """Download a plan as GPX for navigation apps."""
+        form = await read_multi_form(request)
+        trip_form = TripForm.from_form(form)
+        _shopping_list, trip, plans = await compute_plans(request, form, trip_form)
+        return _download_response(
+            trip_export.export_gpx(plans[trip_form.mode], trip.start, trip.end), "application/gpx+xml", "shopping.gpx"
+        )
+
+    async def download_calendar(request: web.Request) -> web.Response:
+        """Download a plan's stops as iCalendar events."""
+        form = await read_multi_form(request)
+        trip_form = TripForm.from_form(form)
+        _shopping_list, _trip, plans = await compute_plans(request, form, trip_form)
+        return _download_response(
+            trip_export.export_icalendar(plans[trip_form.mode], node.context.env.now_ms()),
+            "text/calendar",
+            "shopping.ics",
+        )
+
+    async def compute_plans(
+        request: web.Request, form: MultiForm, trip_form: TripForm
+    ) -> tuple[ShoppingList, TripOptions, Mapping[PlanningMode, ShoppingTrip]]:
+        shopping_list = parse_list_form(form)
+        trip = await node.read(
+            lambda tx: trip_form.to_trip(CatalogReader(tx, node.context, cache), node.context.config.currency)
+        )
+        query = SearchQuery(
+            near=trip.start, criteria=trip_form.criteria, excluded_seller=await auth.get_buyer_id(request)
+        )
+        matches = await shopping.match_list(shopping_list, query, for_member=query.excluded_seller is not None)
+        return (
+            shopping_list,
+            trip,
+            await shopping.plan_trip(matches, trip, trip_form.mode, GUEST_SOLVER_S if trip_form["prove"] else 0),
+        )
+
+    return [
+        web.get(PATH, show_list_form),
+        web.post(PATH, show_plan),
+        web.post("/list/shopping.gpx", download_gpx),
+        web.post("/list/shopping.ics", download_calendar),
+    ]
+
+
+def _build_markers(plan: ShoppingTrip, trip: TripOptions) -> list[MapMarker]:
+    """Return the trip's map markers. Each stop links to its section of the page."""
+    markers = []
+    for number, visit in enumerate(plan.visits):
+        if place := visit.seller.place:
+            markers.append(MapMarker(f"{number + 1}", f"#stop{number}", place.lat_e7, place.lon_e7))
+    for place, path, name in ((trip.start, START_ANCHOR, _("Start")), (trip.end, END_ANCHOR, _("Home"))):
+        if place is not None:
+            markers.append(MapMarker(name, path, place.lat_e7, place.lon_e7))
+    return markers
+
+
+def _download_response(text: str, content_type: str, name: str) -> web.Response:
+    headers = {"Content-Disposition": f'attachment; filename="{name}"', "Cache-Control": "no-store"}
+    return web.Response(text=text, content_type=content_type, headers=headers)

@@ -1,0 +1,1 @@
+"""Read-only worker processes that serve buyers on additional cores or machines."""

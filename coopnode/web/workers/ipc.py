@@ -1,0 +1,60 @@
+"""IPC messages from a node to its local workers: length-prefixed MessagePack over a pipe."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import asdict
+from typing import Any
+
+import msgpack
+
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.records import PROFILE, STOCK
+from coopnode.protocol.limits import STREAM_PUBLIC
+from coopnode.storage.trie.collections import CollectionChanges
+
+INIT_MESSAGE, CHANGE_MESSAGE, PROGRESS_MESSAGE = "begin", "changed", "done"
+PROGRESS_HEADER, AGES_HEADER = "Coopnode-Done", "Coopnode-Ages"
+"""Worker response headers: the change and block the response reflects, and the ages for its placeholders."""
+_LENGTH_BYTES = 4
+
+
+def encode_message(kind: str, **values: Any) -> bytes:
+    """Encode a message."""
+    body = msgpack.packb({"kind": kind, **values})
+    assert isinstance(body, bytes)
+    return len(body).to_bytes(_LENGTH_BYTES) + body
+
+
+async def read_message(pipe: asyncio.StreamReader) -> dict[str, Any] | None:
+    """Read the next message, or return None if the pipe is closed."""
+    try:
+        length = int.from_bytes(await pipe.readexactly(_LENGTH_BYTES))
+        message: dict[str, Any] = msgpack.unpackb(await pipe.readexactly(length), strict_map_key=False)
+    except asyncio.IncompleteReadError:
+        return None
+    return message
+
+
+def encode_change(stream: StreamId, changed: Mapping[str, CollectionChanges]) -> bytes | None:
+    """Encode a change to stock or seller locations. Returns None if it affects neither."""
+    if stream.number != STREAM_PUBLIC or changed.keys().isdisjoint((STOCK, PROFILE)):
+        return None
+    stock = changed.get(STOCK)
+    return encode_message(
+        CHANGE_MESSAGE,
+        member=stream.member_id,
+        stock=None if stock is None else asdict(stock),
+        moved=PROFILE in changed,
+    )
+
+
+def decode_change(message: dict[str, Any]) -> tuple[StreamId, CollectionChanges | None, bool]:
+    """Decode a change into its stream, stock changes and whether the profile changed."""
+    stock = message["stock"]
+    return (
+        StreamId(message["member"], STREAM_PUBLIC),
+        None if stock is None else CollectionChanges(**stock),
+        message["moved"],
+    )

@@ -1,0 +1,259 @@
+"""Pool of worker processes that serve expensive read-only requests.
+
+Clients always connect to the main process, which checks the response cache and forwards only expensive requests.
+Writes, gossip and sessions stay in the main process. If a worker fails, the main process handles the request itself and
+restarts the worker.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+import aiohttp
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Middleware
+from yarl import URL
+
+from coopnode.node.runtime import NodeRuntime
+from coopnode.protocol.catalog.head import StreamId
+from coopnode.protocol.catalog.scope import ReplicaMode
+from coopnode.protocol.encoding import encode
+from coopnode.storage import Transaction
+from coopnode.storage.trie.collections import CollectionChanges
+from coopnode.web.middleware import response_cache, responses
+from coopnode.web.middleware.responses import Handler
+from coopnode.web.rendering.templates import CACHEABLE_AGES_KEY
+from coopnode.web.workers import ipc
+
+log = logging.getLogger(__name__)
+WORKER_ROUTES = frozenset(
+    (
+        *("/", "/product/{number}", "/listing/{member}/{sku}"),
+        *("/api/v1/products", "/api/v1/products/{number}", "/api/v1/listings", "/api/v1/listings/{member}/{sku}"),
+    )
+)
+"""Routes that are expensive and return the same response to everyone."""
+WORKER_INFO_META_KEY = "workers"
+"""Key in `meta` under which the node describes itself to remote workers. The value is public."""
+SHARED_SETTINGS = ("name", "public_url", "currency", "language", "pictures", "requests_a_minute", "guest_days")
+"""Settings that appear on pages or apply to clients."""
+_REQUEST_HEADERS = (hdrs.ACCEPT, hdrs.ACCEPT_LANGUAGE, hdrs.COOKIE, hdrs.IF_NONE_MATCH)
+_RESPONSE_HEADERS = (*responses.NOT_MODIFIED_HEADERS, hdrs.CONTENT_TYPE, hdrs.LINK)
+WORKER_TIMEOUT_S = 30.0
+RESTART_DELAY_S = 1.0
+"""Delay before restarting a worker that exited."""
+BLOCK_POLL_INTERVAL_S, INDEX_POLL_INTERVAL_S = 1.0, 0.01
+"""Polling intervals for a new block and for indexer progress."""
+MAX_BACKLOG_BYTES = 64 * 1024 * 1024
+"""A worker with this much unread IPC data is restarted, which makes it reload everything."""
+
+
+def publish_worker_info(tx: Transaction, node: NodeRuntime) -> None:
+    """Store the node's details for remote workers, or clear them if it is not a full replica."""
+    context = node.context
+    info = {
+        "log": list(context.keys.identity_log),
+        "claim": context.keys.claim_id or b"",
+        "instance": context.publisher.instance,
+        "url": node.url,
+        "settings": {name: getattr(context.config, name) for name in SHARED_SETTINGS},
+    }
+    tx.meta.set(WORKER_INFO_META_KEY, encode(info) if context.scope.replica is ReplicaMode.FULL else None)
+
+
+@dataclass(slots=True)
+class WorkerProcess:
+    """Handle to one worker process."""
+
+    process: asyncio.subprocess.Process
+    client: aiohttp.ClientSession
+    is_ready: bool = False
+    in_flight: int = 0
+    """Number of requests the worker is handling."""
+
+    def send(self, message: bytes) -> None:
+        pipe = self.process.stdin
+        assert pipe is not None
+        if pipe.transport.get_write_buffer_size() > MAX_BACKLOG_BYTES:
+            self.process.kill()
+        elif not pipe.is_closing():
+            pipe.write(message)
+
+
+@dataclass
+class WorkerPool:
+    """The workers of one node. All methods run on the event loop."""
+
+    node: NodeRuntime
+    workers: dict[int, WorkerProcess] = field(default_factory=dict)
+    _tasks: list[asyncio.Task[None]] = field(default_factory=list)
+    _seq: int = 0
+    """Sequence number of the latest database change."""
+    _changed: asyncio.Event = field(default_factory=asyncio.Event)
+    _local_in_flight: int = 0
+    """Number of requests the main process is handling."""
+
+    def start(self) -> None:
+        """Start the configured workers. Partial replicas run none, since workers cannot forward queries to peers."""
+        if self.node.context.config.store:
+            self._tasks = [asyncio.create_task(self.node.write(publish_worker_info, self.node), name="introduction")]
+        worker_count = self.node.context.config.workers
+        if not worker_count or self.node.context.scope.replica is not ReplicaMode.FULL:
+            return
+        self.node.indexer.on_change = self._broadcast_change
+        self._tasks += [
+            asyncio.create_task(self._supervise(index), name=f"worker {index}") for index in range(worker_count)
+        ]
+        self._tasks.append(asyncio.create_task(self._broadcast_progress(), name="workers"))
+
+    async def stop(self) -> None:
+        """Stop all workers."""
+        self.node.indexer.on_change = None
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    @property
+    def ready_count(self) -> int:
+        """Number of workers ready to handle requests."""
+        return sum(worker.is_ready for worker in self.workers.values())
+
+    def create_middleware(self) -> Middleware:
+        """Return middleware that dispatches a request to the least busy process."""
+
+        @web.middleware
+        async def dispatch(request: web.Request, handler: Handler) -> web.StreamResponse:
+            worker = self._pick_worker(request)
+            if worker is not None:
+                response = await self._forward(worker, request)
+                if response is not None:
+                    return response
+            self._local_in_flight += 1
+            try:
+                return await handler(request)
+            finally:
+                self._local_in_flight -= 1
+
+        return dispatch
+
+    def _pick_worker(self, request: web.Request) -> WorkerProcess | None:
+        resource = request.match_info.route.resource
+        if (
+            resource is None
+            or resource.canonical not in WORKER_ROUTES
+            or not response_cache.is_cacheable_request(request)
+        ):
+            return None
+        # The main process has other work, so it takes a request only when every worker is busier.
+        candidate = min(
+            (worker for worker in self.workers.values() if worker.is_ready),
+            key=lambda worker: worker.in_flight,
+            default=None,
+        )
+        return None if candidate is None or candidate.in_flight > self._local_in_flight else candidate
+
+    async def _forward(self, worker: WorkerProcess, request: web.Request) -> web.Response | None:
+        """Return the worker's response, or None if it failed."""
+        url = URL(f"http://worker{request.rel_url.raw_path_qs}", encoded=True)
+        headers = {name: request.headers[name] for name in _REQUEST_HEADERS if name in request.headers}
+        worker.in_flight += 1
+        try:
+            async with worker.client.get(url, headers=headers, allow_redirects=False) as upstream:
+                body = await upstream.read()
+        except (aiohttp.ClientError, OSError, TimeoutError) as error:
+            log.warning("a worker did not answer: %r", error)
+            return None
+        finally:
+            worker.in_flight -= 1
+        if upstream.status >= 500:
+            return None
+        response_headers = {name: upstream.headers[name] for name in _RESPONSE_HEADERS if name in upstream.headers}
+        response = web.Response(status=upstream.status, body=body, headers=response_headers)
+        return self._apply_age_headers(response, upstream.headers)
+
+    def _apply_age_headers(self, response: web.Response, headers: Mapping[str, str]) -> web.Response:
+        """Mark the response as cacheable or, if the worker is behind, fill in its ages so it is not cached."""
+        if ipc.AGES_HEADER not in headers:
+            return response
+        response[CACHEABLE_AGES_KEY] = [int(age) for age in headers[ipc.AGES_HEADER].split(",") if age]
+        indexed_seq, slot = map(int, headers[ipc.PROGRESS_HEADER].split("."))
+        if (
+            indexed_seq >= self.node.indexer.searchable_seq
+            and slot >= self.node.context.require_membership().roster.slot
+        ):
+            return response
+        return response_cache.fill_age_placeholders(response)
+
+    async def _supervise(self, index: int) -> None:
+        """Keep one worker running."""
+        while True:
+            try:
+                await self._run_worker(index)
+            except OSError as error:
+                log.warning("worker %d could not be started: %s", index, error)
+            log.warning("worker %d has ended and is started again", index)
+            await asyncio.sleep(RESTART_DELAY_S)
+
+    async def _run_worker(self, index: int) -> None:
+        node, path = self.node, self.node.context.data_dir.get_socket_path(f"worker{index}.sock")
+        path.unlink(missing_ok=True)
+        process = await asyncio.create_subprocess_exec(
+            sys.executable, "-m", "coopnode.web.workers.local", stdin=asyncio.subprocess.PIPE
+        )
+        timeout = aiohttp.ClientTimeout(total=WORKER_TIMEOUT_S)
+        async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(path)), timeout=timeout) as client:
+            worker = self.workers[index] = WorkerProcess(process, client)
+            try:
+                init = {
+                    "folder": str(node.context.data_dir.path),
+                    "log": node.context.keys.identity_log,
+                    "claim": node.context.keys.claim_id,
+                    "instance": node.context.publisher.instance,
+                    "url": node.url,
+                    "socket": str(path),
+                    "done": node.indexer.searchable_seq,
+                }
+                worker.send(ipc.encode_message(ipc.INIT_MESSAGE, **init))
+                exited = asyncio.create_task(process.wait())
+                while not path.exists() and not exited.done():
+                    await asyncio.wait([exited], timeout=0.05)
+                worker.is_ready = not exited.done()
+                await exited
+            finally:
+                del self.workers[index]
+                if process.returncode is None:
+                    process.kill()
+                    await process.wait()
+                path.unlink(missing_ok=True)
+
+    def _broadcast_change(self, stream: StreamId, changed: Mapping[str, CollectionChanges], seq: int) -> None:
+        self._seq = max(self._seq, seq)
+        self._changed.set()
+        message = ipc.encode_change(stream, changed)
+        if message is not None:
+            for worker in self.workers.values():
+                worker.send(message)
+
+    async def _broadcast_progress(self) -> None:
+        """Keep the workers informed of the latest indexed change and the latest block."""
+        indexer, last_sent = self.node.indexer, (-1, -1)
+        while True:
+            membership = self.node.context.membership
+            current = indexer.searchable_seq, -1 if membership is None else membership.roster.slot
+            if current != last_sent:
+                last_sent = current
+                for worker in self.workers.values():
+                    worker.send(ipc.encode_message(ipc.PROGRESS_MESSAGE, done=current[0], page=current[1]))
+            if current[0] < self._seq:
+                await asyncio.sleep(INDEX_POLL_INTERVAL_S)
+                continue
+            self._changed.clear()
+            try:
+                async with asyncio.timeout(BLOCK_POLL_INTERVAL_S):
+                    await self._changed.wait()
+            except TimeoutError:
+                pass

@@ -1,0 +1,263 @@
+"""Checkout across three shops, with real nodes that exchange order messages.
+
+Screenshots are saved in build/pages.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+from playwright.async_api import Browser, Page, expect
+
+from coopnode.core.context import open_context
+from coopnode.p2p.messaging.contact import get_contact
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.sales.cart.seller_terms import SellerTerms as PriceList
+from coopnode.sales.discounts import operations as discount_operations
+from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping import pickup_operations
+from coopnode.storage import Transaction
+from coopnode.web.middleware import sessions
+from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node, wait_until
+
+SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60"
+
+
+@dataclass
+class ShopNetwork:
+    """The mill, the hardware store and the corner shop, each on its own node and connected to the others."""
+
+    coop: LocalCoop
+    nodes: list[RunningNode] = field(default_factory=list)
+    _stacks: dict[int, AsyncExitStack] = field(default_factory=dict)
+
+    async def start(self, *numbers: int) -> None:
+        """Start nodes and wait until all running nodes know each other's message endpoints."""
+        for number in numbers:
+            stack = self._stacks[number] = AsyncExitStack()
+            self.nodes[number : number + 1] = [await stack.enter_async_context(running_node(self.coop.shops[number]))]
+        started = [self.nodes[number] for number in sorted(self._stacks)]
+        for node in started:
+            for other in started:
+                if other is not node:
+                    await node.node.write(_add_peer, other.url, other.node.context.member_id)
+            await node.node.start_coop_services()
+        for node in started:
+            assert node.node._dialer is not None
+            node.node._dialer.wake()
+        await wait_until(lambda: all(_knows_all_endpoints(node, started) for node in started))
+
+    async def stop(self, number: int) -> None:
+        """Stop a node and reopen its data directory, as after a reboot."""
+        await self._stacks.pop(number).aclose()
+        shop = self.coop.shops[number]
+        shop.lock.release()
+        self.coop.shops[number] = MemberNode(*open_context(shop.core.data_dir, self.coop.clock.environment(), None))
+
+    async def close(self) -> None:
+        for number in list(self._stacks):
+            await self._stacks.pop(number).aclose()
+        self.coop.close()
+
+
+@pytest.fixture
+async def shops(tmp_path: Path) -> AsyncIterator[list[RunningNode]]:
+    """Three shops that offer pickup only."""
+    network = ShopNetwork(create_default_coop(tmp_path))
+    await network.start(0, 1, 2)
+    yield network.nodes
+    await network.close()
+
+
+@pytest.fixture
+async def shipping_network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
+    """Three shops that ship parcels; the mill also offers consolidated delivery."""
+    coop = create_default_coop(tmp_path)
+    for shop in coop.shops:
+        shop.run_operation(
+            shipping_operations.set_shipping_method, way="Parcel", said={"fee_minor": 590, "currency": "EUR"}
+        )
+    terms = {"fee_minor": 200, "per_stop_minor": 50, "currency": "EUR"}
+    coop.shops[0].run_operation(pickup_operations.set_pickup_route, name="Cargo bike", said=terms)
+    coop.sync()
+    network = ShopNetwork(coop)
+    await network.start(0, 1, 2)
+    yield network
+    await network.close()
+
+
+def _add_peer(tables: Transaction, url: str, member_id: bytes) -> None:
+    tables.peers.add_address(url, member_id, "invitation")
+
+
+def _knows_all_endpoints(node: RunningNode, shops: list[RunningNode]) -> bool:
+    """Return whether a node knows the message endpoints of all shops."""
+
+    def endpoints(member_id: bytes) -> list[str]:
+        contact = node.node.context.database.read(get_contact, member_id)
+        return [] if contact is None or "mail_key" not in contact.fields else contact.fields["endpoints"]
+
+    return all(other.url in endpoints(other.node.context.member_id) for other in shops)
+
+
+async def fill_cart(page: Page, shop: RunningNode) -> None:
+    """Add tomatoes from a search and the other items from a shopping list."""
+    await page.goto(shop.url)
+    await page.get_by_role("searchbox").fill("tomatoes")
+    await page.keyboard.press("Enter")
+    await page.get_by_role("link", name="Peeled tomatoes").click()
+    await page.get_by_label("How many?").fill("6")
+    await page.get_by_role("button", name="Into the basket").click()
+    await expect(page.get_by_text("It is in your basket.")).to_be_visible()
+    await page.get_by_role("link", name="Shopping", exact=True).click()
+    await page.get_by_label("What do you need?").fill(SHOPPING_LIST)
+    await page.get_by_role("button", name="Who has it?").click()
+    await page.get_by_role("button", name="Put it all into the basket").click()
+    await expect(page.get_by_text("from 3 shops")).to_be_visible()
+
+
+async def check_out(page: Page) -> None:
+    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_label("Name", exact=True).fill("Gil Guest")
+    await page.get_by_role("button", name=re.compile("Buy now for €")).click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("Your 3 orders")
+
+
+async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: list[RunningNode]) -> None:
+    mill, _, corner = shops
+    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    page = await context.new_page()
+    page.set_default_timeout(15_000)
+    await fill_cart(page, mill)
+    await check_out(page)
+    await expect(page.get_by_text("accepted", exact=True)).to_have_count(3)
+    (order_row,) = (await corner.perform(order_operations.list_orders))["orders"]
+    assert (order_row["total"]["minor"], order_row["person"], order_row["for_guest"]) == (534, "Gil Guest", True)
+    await corner.perform(
+        invoice_operations.update_invoice_settings, said={"automatic": True, "iban": "DE89 3704 0044 0532 0130 00"}
+    )
+    fields = {"state": "ready", "where": "At the till"}
+    await corner.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", said=fields)
+    await wait_until(lambda: _has_invoice(mill, bytes.fromhex(order_row["thread"])))
+    await page.get_by_role("link", name="Look again").click()
+    tomatoes = page.get_by_role("region", name="Corner Shop")
+    await expect(tomatoes.get_by_text("At the till")).to_be_visible()
+    await tomatoes.get_by_role("button", name="I have it").click()
+    await expect(tomatoes.get_by_text("You have got everything.")).to_be_visible()
+    await tomatoes.get_by_role("link", name="Invoice").click()
+    await expect(page.get_by_text("DE89 3704 0044 0532 0130 00")).to_be_visible()
+    await expect(page.get_by_text("Gil Guest")).to_be_visible()
+    await context.close()
+
+
+async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode]) -> None:
+    mill, _, corner = shops
+    await corner.perform(discount_operations.set_discount, name="Among neighbours", percent="25")
+    await wait_until(lambda: bool(mill.node.context.database.read(_known_discounts, mill, corner)))
+    link = await mill.node.write(sessions.create_login_token, mill.node.context.env)
+    page.set_default_timeout(15_000)
+    for price, path in (("€0.99", "/?q=tomatoes"), ("€0.75", f"/login/{link}")):
+        await page.goto(mill.url + path)
+        if path.startswith("/login"):
+            await page.get_by_role("button", name="Log in with this browser").click()
+            await page.goto(f"{mill.url}/?q=tomatoes")
+        await page.get_by_role("link", name="Peeled tomatoes").click()
+        await expect(page.get_by_role("complementary").get_by_text(price, exact=True)).to_be_visible()
+    await expect(page.get_by_text("Among neighbours")).to_be_visible()
+    await page.get_by_label("How many?").fill("6")
+    await page.get_by_role("button", name="Into the basket").click()
+    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_role("button", name="Buy now for €4.50").click()
+    await expect(page.get_by_text("accepted", exact=True)).to_be_visible()
+    (order_row,) = (await corner.perform(order_operations.list_orders))["orders"]
+    assert (order_row["total"]["minor"], order_row["for_guest"]) == (450, False)
+
+
+def _known_discounts(tables: Transaction, reader: RunningNode, seller: RunningNode) -> list[object]:
+    """Return the discounts of *seller* that *reader* has replicated."""
+    return list(PriceList(tables, reader.node.context, seller.node.context.member_id).list_discounts())
+
+
+def _has_invoice(shop: RunningNode, thread_id: bytes) -> bool:
+    """Return whether the guest's node has received the invoice for an order."""
+
+    def count_invoices(tables: Transaction) -> int:
+        return len(order_operations.load_order(MessageBox(tables, shop.node.context), thread_id).invoices)
+
+    return shop.node.context.database.read(count_invoices) > 0
+
+
+async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipping_network: ShopNetwork) -> None:
+    await shipping_network.stop(2)  # the corner shop
+    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    page = await context.new_page()
+    page.set_default_timeout(15_000)
+    await fill_cart(page, shipping_network.nodes[0])
+    await page.get_by_label("Town").fill("47.01, 8.3")
+    await page.get_by_role("button", name="Update").last.click()
+    await page.get_by_label("You save").check()
+    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_label("Name", exact=True).fill("Gil Guest")
+    await page.get_by_label("Street and number").fill("Mill Lane 9")
+    await page.get_by_label("Town").fill("Lower Valley")
+    await page.get_by_role("button", name=re.compile("Buy now for €")).click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("Your 4 orders")
+    await expect(page.get_by_text("accepted", exact=True)).to_have_count(2)
+    await expect(page.get_by_text("waits for the shop")).to_be_visible()
+    await expect(page.get_by_text("It is ordered by itself as soon as all other shops have said yes.")).to_be_visible()
+
+    await shipping_network.start(2)
+    await refresh_until_shown(page, re.compile("^accepted$"), 4)
+    hardware = shipping_network.nodes[1]
+    (order_row,) = (await hardware.perform(order_operations.list_orders))["orders"]
+    fields = {"state": "ready", "lines": [[0, 1]]}
+    await hardware.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", said=fields)
+    await refresh_until_shown(page, re.compile("Parcel 1: ready to be fetched"), 1)
+    await expect(page.get_by_text("accepted", exact=True)).to_have_count(4)  # one of the two boxes has not shipped yet
+    await context.close()
+
+
+async def refresh_until_shown(page: Page, text: re.Pattern[str], times: int) -> None:
+    """Refresh the order page until *text* appears *times* times."""
+    async with asyncio.timeout(30):
+        while await page.get_by_text(text).count() != times:
+            await page.get_by_role("link", name="Look again").click()
+
+
+@pytest.mark.parametrize("size", ["phone", "desk", "dark"])
+async def test_cart_and_order_pages_are_accessible(browser: Browser, shops: list[RunningNode], size: str) -> None:
+    viewport, scheme = VIEWPORTS[size]
+    context = await browser.new_context(viewport=viewport, color_scheme=scheme)
+    page = await context.new_page()
+    page.set_default_timeout(15_000)
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+
+    async def check_page(name: str) -> None:
+        for summary in await page.locator("summary").all():
+            await summary.click()
+        assert await accessibility_violations(page) == []
+        assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "it fits"
+        await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{size}.png", full_page=True)
+
+    await fill_cart(page, shops[0])
+    await expect(page.locator("#basket .badge")).to_have_text("3")
+    await check_page("basket")
+    await page.get_by_role("button", name="Go on to order").click()
+    await check_page("checkout")
+    await page.go_back()
+    await check_out(page)
+    await expect(page.locator("#basket .badge")).to_be_hidden()
+    await check_page("orders")
+    await page.get_by_role("button", name="Erase my data now").click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("Your data is erased")
+    await context.close()

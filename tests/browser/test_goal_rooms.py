@@ -1,0 +1,143 @@
+"""Goal rooms on a phone, from opening a goal to closing it.
+
+Screenshots are saved in build/pages.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.async_api import Browser, ConsoleMessage, Page, expect
+
+from coopnode.web.middleware import sessions
+from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
+from tests.unit.web.api.test_governance import serve_member
+from tests.unit.web.harness import RunningNode
+
+
+@pytest.fixture
+def room_coop(tmp_path: Path) -> Iterator[RoomEnvironment]:
+    scenario = create_environment(tmp_path, "bakery", "solar", "heat")
+    yield scenario
+    scenario.net.close()
+
+
+async def log_in(page: Page, shop: RunningNode) -> None:
+    link = await shop.node.write(sessions.create_login_token, shop.node.context.env)
+    await page.goto(f"{shop.url}/login/{link}")
+    await page.get_by_role("button", name="Log in with this browser").click()
+
+
+async def check_page(page: Page, name: str) -> None:
+    """Save a screenshot, then check for horizontal overflow and accessibility violations."""
+    await page.screenshot(path=SCREENSHOT_DIR / f"{name}.png", full_page=True)
+    assert not await page.evaluate("document.documentElement.scrollWidth > innerWidth"), f"{name} is too wide"
+    assert not await accessibility_violations(page), name
+
+
+async def test_goal_is_approved_and_planned_on_a_phone(browser: Browser, room_coop: RoomEnvironment) -> None:
+    room = room_coop.open_room("solar", "bakery", "heat", goal=GOAL)
+    room_coop.perform("heat", room, "agree")
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+    context = await browser.new_context(viewport=VIEWPORTS["phone"][0])
+    page = await context.new_page()
+    page.set_default_timeout(15_000)
+    errors: list[str] = []
+    page.on("pageerror", lambda error: errors.append(str(error)))
+
+    def record_console_error(message: ConsoleMessage) -> None:
+        if message.type == "error":
+            errors.append(message.text)
+
+    page.on("console", record_console_error)
+    async with serve_member(room_coop.net, "bakery") as shop:
+        await log_in(page, shop)
+        await page.get_by_role("link", name="Sign the goal").click()
+        await expect(page.get_by_role("heading", level=1)).to_have_text("Energy")
+        await check_page(page, "goal-to-sign-phone")
+        await page.get_by_role("button", name="Sign it").click()
+        await expect(page.get_by_text("Signed by solar")).to_be_visible()
+        await page.get_by_text("Add a scenario").click()
+        await page.get_by_label("What could be done?").fill("Panels")
+        await page.get_by_label("Figures, one a line").fill("panels = 20 | 25 | 30\nyield = panels * 90")
+        await page.locator("#scenario").get_by_role("button", name="Save").click()
+        await expect(page.get_by_role("cell", name="2,250")).to_be_visible()
+        await page.get_by_text("Add a task").click()
+        await page.get_by_label("What is to be done?").fill("Measure the roof")
+        await page.get_by_label("Who does it?").select_option("bakery")
+        await page.get_by_label("Until when?").first.fill("2027-03-01")
+        await page.locator("#task").get_by_role("button", name="Save").click()
+        await page.get_by_role("button", name="Done Measure the roof").click()
+        await expect(page.get_by_text("1 task is done")).to_be_visible()
+        await check_page(page, "goal-planned-phone")
+    await context.close()
+    assert not errors
+
+
+async def test_guest_opens_and_closes_a_goal(browser: Browser, room_coop: RoomEnvironment) -> None:
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+    context = await browser.new_context(viewport=VIEWPORTS["phone"][0])
+    page = await context.new_page()
+    page.set_default_timeout(15_000)
+    async with serve_member(room_coop.net, "bakery") as shop:
+        await page.goto(shop.url)
+        await page.get_by_role("link", name="start with your goal").click()
+        await page.get_by_label("What is the problem?").fill(
+            "My shop is cold in winter, and heating it costs too much."
+        )
+        await page.get_by_label("What do you want to reach?").fill("20 degrees in winter for half the money")
+        await page.get_by_label("solar").check()
+        await page.get_by_label("Your name").fill("Gil")
+        await check_page(page, "goal-begin-phone")
+        await page.get_by_role("button", name="Ask them").click()
+        await expect(page.get_by_text("Keep this address")).to_be_visible()
+        await check_page(page, "goal-guest-phone")
+        await page.get_by_text("Say how it has ended", exact=True).click()
+        await page.get_by_label("Partly").check()
+        await page.get_by_label("Why? A word helps").fill("Winter was mild.")
+        await page.get_by_role("button", name="Close it").click()
+        await expect(page.get_by_text("The goal is partly reached")).to_be_visible()
+        await check_page(page, "goal-closed-phone")
+    await context.close()
+
+
+async def test_full_room_is_accessible_on_every_screen(browser: Browser, room_coop: RoomEnvironment) -> None:
+    room = room_coop.open_room("bakery", "solar", "heat", goal=GOAL)
+    for name in ("solar", "heat"):
+        room_coop.perform(name, room, "agree")
+    table = "panels = 20 | 25 | 30\nprice = 11000\nsaving a year = panels * 90 * 0.3\nyears = price / saving a year"
+    room_coop.perform("solar", room, "scenario", {"name": "Panels", "table": table, "text": "On the south roof"})
+    other = table.replace("11000", "7000").replace("90", "50").replace("panels", "pumps")
+    room_coop.perform("heat", room, "scenario", {"name": "Heat pump", "table": other})
+    room_coop.perform("bakery", room, "choose", {"key": "Panels", "why": "pays back soonest"})
+    room_coop.perform("solar", room, "promise", {"text": "Ready before Easter", "who": "bakery", "due": "2027-03-20"})
+    room_coop.perform("solar", room, "promise", {"text": "Ten years of service", "who": "solar"})
+    room_coop.perform("solar", room, "task", {"title": "Mount the panels", "who": "solar", "due": "2027-02-01"})
+    fields = {"title": "Connect the meter", "who": "bakery", "after": "Mount", "milestone": "1", "needs": "1 meter"}
+    room_coop.perform("bakery", room, "task", fields)
+    for value, day in (("5000", "2027-01-31"), ("4300", "2027-04-30"), ("4100", "2027-07-31")):
+        room_coop.perform("bakery", room, "reading", {"value": value, "on": day})
+    room_coop.perform("heat", room, "offer", {"text": "A look at your oven", "price": "free"})
+    room_coop.perform("heat", room, "issue", {"text": "The meter counts backwards", "who": "bakery"})
+    room_coop.perform("solar", room, "renewal", {"title": "Care of the panels", "ends": "2027-02-01", "who": "solar"})
+    room_coop.perform("bakery", room, "renewal", {"title": "Warranty of the pump", "ends": "2032-01-31"})
+    room_coop.perform("solar", room, "say", {"text": "We come on Monday at eight."})
+    room_coop.perform("bakery", room, "say", {"text": "Good. Coffee will be ready."})
+    room_coop.perform("heat", room, "propose", {**GOAL, "goal": "Save two thirds", "why": "The pump does more"})
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+    async with serve_member(room_coop.net, "bakery") as shop:
+        for size in ("phone", "dark"):
+            viewport, scheme = VIEWPORTS[size]
+            context = await browser.new_context(viewport=viewport, color_scheme=scheme)
+            page = await context.new_page()
+            await log_in(page, shop)
+            for name, path in (("rooms", ""), ("room", f"/{room}")):
+                await page.goto(f"{shop.url}/own/rooms{path}")
+                await check_page(page, f"{name}-{size}")
+            if size == "phone":
+                await page.evaluate("document.querySelectorAll('details').forEach((one) => (one.open = true))")
+                await check_page(page, "room-open-phone")
+            await context.close()

@@ -1,0 +1,69 @@
+"""Order fulfillment in the admin pages, on a phone and without JavaScript.
+
+Screenshots are saved in build/pages.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.async_api import Browser, Page, expect
+
+from coopnode.web.middleware import sessions
+from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.unit.sales import order_environment
+from tests.unit.sales.order_environment import OrderEnvironment
+from tests.unit.web.api.test_governance import serve_member
+from tests.unit.web.harness import RunningNode
+
+
+@pytest.fixture
+def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    scenario = order_environment.create_environment(tmp_path, auto_accept=False)
+    yield scenario
+    scenario.net.close()
+
+
+async def log_in(page: Page, shop: RunningNode) -> None:
+    link = await shop.node.write(sessions.create_login_token, shop.node.context.env)
+    await page.goto(f"{shop.url}/login/{link}")
+    await page.get_by_role("button", name="Log in with this browser").click()
+
+
+async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: OrderEnvironment) -> None:
+    market.buy()
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    page = await context.new_page()
+    page.set_default_timeout(15_000)
+    async with serve_member(market.net) as shop:
+        await log_in(page, shop)
+        await page.get_by_role("link", name="Accept it").click()
+        await page.get_by_label("Salt").fill("1")
+        await page.screenshot(path=SCREENSHOT_DIR / "selling-new-phone.png", full_page=True)
+        await page.get_by_role("button", name="Accept", exact=True).click()
+        await expect(page.get_by_role("heading", level=1)).to_have_text("Order 2027-00001")
+        await page.get_by_label("Carrier").first.fill("Cargo bike")
+        await page.get_by_role("button", name="It is on its way").click()
+        await expect(page.get_by_text("Parcel 1 is on its way")).to_be_visible()
+        await page.get_by_label("Your message").fill("It comes before noon.")
+        await page.get_by_role("button", name="Send").click()
+        await expect(page.get_by_text("It comes before noon.")).to_be_visible()
+        await page.get_by_role("button", name="Complete the order").click()
+        await expect(page.get_by_text("completed").first).to_be_visible()
+        await page.get_by_role("link", name="All orders").click()
+        await page.get_by_role("link", name="Waiting for you").click()
+        await expect(page.get_by_text("Nothing waits for you.")).to_be_visible()
+    await context.close()
+
+
+async def test_order_admin_pages_are_accessible(page: Page, market: OrderEnvironment) -> None:
+    order = market.buy()
+    market.send_event("anna", market.buy(("flour", 2)), "accept")
+    async with serve_member(market.net) as shop:
+        await log_in(page, shop)
+        for path in ("", f"/{order}", "/pick", "/replies"):
+            await page.goto(f"{shop.url}/own/orders{path}")
+            assert not await accessibility_violations(page), path

@@ -1,0 +1,82 @@
+"""Posting and responding to requests (RFQs) without JavaScript.
+
+Screenshots are saved in build/pages.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from playwright.async_api import Browser, Page, expect
+
+from coopnode.protocol.goal_rooms import rfq_response
+from coopnode.shopping import rfq_operations
+from coopnode.storage.tables.rfq_responses import RfqResponseRow
+from tests.browser.test_order_admin import log_in
+from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+
+
+async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser, tmp_path: Path) -> None:
+    coop = LocalCoop(tmp_path)
+    _, mill, expert = coop.create("Bakery", "Mill", "Expert")
+    mill.run_operation(
+        rfq_operations.add_rfq, what="200 kg rye", text="Organic, from this year.", where="Basel", budget="400 EUR"
+    )
+    expert.run_operation(rfq_operations.add_rfq, what="connecting tills", kind="offer")
+    coop.sync()
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    page = await context.new_page()
+    page.set_default_timeout(15_000)
+    async with running_node(coop.shops[0]) as shop:
+        await log_in(page, shop)
+        await page.goto(f"{shop.url}/wanted")
+        await page.get_by_label("What are you looking for?").fill("less energy")
+        await page.get_by_label("What for?").fill("Halve the bill of our ovens")
+        await page.get_by_role("button", name="Tell all members").click()
+        await expect(page.get_by_text("Halve the bill of our ovens")).to_be_visible()
+
+        await page.locator("summary", has_text="Answer rye").click()
+        await page.get_by_label("Let us look at the goal first").check()
+        await page.get_by_label("A word about it").first.fill("What do you bake with it?")
+        await page.screenshot(path=SCREENSHOT_DIR / "wanted-phone.png", full_page=True)
+        await page.get_by_role("button", name="Send the answer").click()
+        await expect(page.get_by_role("status")).to_have_text("Your answer is on its way.")
+        await store_response(shop, expert.core.member_id)
+        await page.get_by_role("link", name="Answers to your wishes").click()
+        await expect(page.get_by_text("What do you bake with it?")).to_be_visible()
+        await expect(page.get_by_role("button", name="Go on together Expert")).to_be_visible()
+        await page.screenshot(path=SCREENSHOT_DIR / "answers-phone.png", full_page=True)
+    await context.close()
+    coop.close()
+
+
+async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
+    coop = LocalCoop(tmp_path)
+    _, mill = coop.create("Bakery", "Mill")
+    for kind in ("", "help", "offer"):
+        mill.run_operation(rfq_operations.add_rfq, what=f"something {kind}", kind=kind)
+    coop.sync()
+    async with running_node(coop.shops[0]) as shop:
+        await log_in(page, shop)
+        await page.goto(f"{shop.url}/own/wanted")
+        assert not await accessibility_violations(page)
+        await page.goto(f"{shop.url}/wanted")
+        for summary in await page.locator("summary").all():
+            await summary.click()
+        assert not await accessibility_violations(page)
+        await page.screenshot(path=SCREENSHOT_DIR / "wanted.png", full_page=True)
+    coop.close()
+
+
+async def store_response(shop: RunningNode, responder_id: bytes) -> None:
+    """Store a response to the member's own request, as if its message had arrived."""
+    core = shop.node.context
+    requests = core.database.read(lambda tables: rfq_operations.list_rfqs(tables, core))[0]["wanted"]
+    key = next(response["key"] for response in requests if response["member"] == core.member_id.hex())
+    thread_id = rfq_response.derive_response_thread_id(core.member_id, responder_id, key)
+    request = RfqResponseRow(
+        thread_id, core.member_id, responder_id, key, "help", "I measure it first.", "", core.env.now_ms()
+    )
+    await shop.node.write(lambda tables: tables.rfq_responses.save(request))

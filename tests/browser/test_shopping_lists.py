@@ -1,0 +1,91 @@
+"""Shopping lists and route plans, with and without JavaScript."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from playwright.async_api import Browser, Page, expect
+
+from tests.browser.test_pages import SCREENSHOT_DIR, VIEWPORTS, accessibility_violations
+from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.harness import RunningNode, running_node
+
+SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"
+
+
+@pytest.fixture
+async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    coop = create_default_coop(tmp_path)
+    async with running_node(coop.shops[0]) as node:
+        yield node
+    coop.close()
+
+
+async def plan_route(page: Page, shop: RunningNode) -> None:
+    """Navigate from the home page to a plan, changing the selected flour on the way."""
+    await page.goto(shop.url)
+    await page.get_by_role("link", name="Or bring your whole shopping list").click()
+    await page.get_by_label("What do you need?").fill(SHOPPING_LIST)
+    await page.get_by_role("button", name="Who has it?").click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("2 of 3 things found")
+    await page.get_by_text("Choose for 2 kg wheat flour").click()
+    await page.get_by_label("Wheat flour, 1 kg").uncheck()
+    await page.get_by_role("button", name="Take what is ticked").first.click()
+    await expect(page.get_by_role("heading", name="Flour, wheat, 500 g")).to_be_visible()
+    await page.get_by_label("Where do you start?").fill("47.005, 8.305")
+    await page.get_by_role("button", name="Plan the way").click()
+    await expect(page.get_by_role("heading", level=1)).to_contain_text("2 stops")
+    await expect(page.get_by_text("Flour, wheat, 500 g")).to_be_visible()
+
+
+async def test_plan_link_opens_on_another_device(browser: Browser, page: Page, shop: RunningNode) -> None:
+    requested_urls: list[str] = []
+    page.on("request", lambda request: requested_urls.append(request.url))
+    await plan_route(page, shop)
+    assert not [url for url in requested_urls if "flour" in url or "eN" in url], "no address says what is on the list"
+
+    phone = await browser.new_page(viewport=VIEWPORTS["phone"][0])
+    phone.set_default_timeout(15_000)
+    await phone.goto(page.url)  # as if the link had been shared
+    await expect(phone.get_by_role("heading", level=1)).to_contain_text("2 stops")
+    flour = phone.get_by_label("Flour, wheat, 500 g")
+    await flour.check()
+    await phone.reload()
+    await expect(flour).to_be_checked()
+    assert await phone.evaluate("document.documentElement.scrollWidth <= innerWidth"), "it fits on the phone"
+    async with phone.expect_download() as saved:
+        await phone.get_by_role("button", name="Route (GPX)").click()
+    assert (await saved.value).suggested_filename == "shopping.gpx"
+    await phone.get_by_role("button", name=re.compile("fewest stops")).click()
+    await expect(phone.get_by_role("button", name=re.compile("fewest stops"))).to_have_attribute("aria-pressed", "true")
+    await phone.close()
+
+
+async def test_planning_works_without_javascript(browser: Browser, shop: RunningNode) -> None:
+    context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
+    page = await context.new_page()
+    page.set_default_timeout(15_000)
+    await plan_route(page, shop)
+    await context.close()
+
+
+@pytest.mark.parametrize("size", ["phone", "dark"])
+async def test_list_and_plan_pages_are_accessible(browser: Browser, shop: RunningNode, size: str) -> None:
+    viewport, scheme = VIEWPORTS[size]
+    context = await browser.new_context(viewport=viewport, color_scheme=scheme)
+    page = await context.new_page()
+    SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
+    await page.goto(f"{shop.url}/list")
+    await page.get_by_label("What do you need?").fill(SHOPPING_LIST)
+    for name, button in (("matches", "Who has it?"), ("plan", "Plan the way")):
+        await page.get_by_role("button", name=button).first.click()
+        await expect(page.get_by_role("heading", level=1)).to_contain_text(re.compile("found|stops"))
+        for summary in await page.locator("summary").all():
+            await summary.click()
+        assert await accessibility_violations(page) == []
+        assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "it fits"
+        await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{size}.png", full_page=True)
+    await context.close()

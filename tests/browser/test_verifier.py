@@ -1,0 +1,210 @@
+"""The listing verification page in a real browser, with valid and invalid proofs."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from playwright.async_api import Browser, Page, Route, expect
+
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY, TESTIMONIAL
+from coopnode.protocol.goal_rooms import testimonial as room_testimonial
+from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.web import verifier
+from tests.browser.conftest import INSECURE_HOST
+from tests.unit.protocol.offer_cases import OfferCase, offer_cases
+from tests.unit.web.harness import LocalCoop, Record, RunningNode, listing_record, running_node, stock_record
+
+ROOT = Path(__file__).resolve().parents[2]
+BREAD = "rye/1 kg"
+CASES = {case.name: case for case in offer_cases()}
+
+
+def bread_listing(price_minor: int) -> Record:
+    return listing_record(BREAD, "Rye bread", price_minor=price_minor, currency="EUR")
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Any:
+    local_coop = LocalCoop(tmp_path)
+    anna, *_ = local_coop.create("anna", "bert", "carl", coop="Northside")
+    profile = PROFILE, PROFILE_KEY, records.encode_record(PROFILE, PROFILE_KEY, {"name": "Anna's Bakery"})
+    anna.publish_records(
+        [bread_listing(420), stock_record(BREAD, said_ms=time.time_ns() // 1_000_000, quantity_milli=12_000), profile]
+    )
+    local_coop.sync()
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def shop(coop: LocalCoop) -> AsyncIterator[RunningNode]:
+    async with running_node(coop.shops[0]) as node:
+        yield node
+
+
+def seller_id(coop: LocalCoop) -> str:
+    return coop.shops[0].core.member_id.hex()
+
+
+def coop_id(coop: LocalCoop) -> str:
+    return coop.shops[0].core.require_membership().coop_id.hex()
+
+
+async def visible_text(page: Page, selector: str) -> str:
+    """Return an element's text without bidi isolation characters or blank lines."""
+    text = (await page.inner_text(selector)).translate({0x2068: None, 0x2069: None})
+    return "\n".join(filter(None, text.splitlines()))
+
+
+async def expect_verdict(page: Page, headline: str, *sentences: str) -> None:
+    """Wait for a verdict. The page's CSP blocks injected scripts, so only its text can be awaited."""
+    await expect(page.locator("#verdict")).to_have_text(headline)
+    for sentence in sentences:
+        await expect(page.locator("#checks")).to_contain_text(sentence)
+
+
+async def expect_error(page: Page, sentence: str) -> None:
+    await expect(page.locator("#trouble")).to_contain_text(sentence)
+
+
+async def upload_proof(page: Page, data: bytes) -> None:
+    upload = {"name": "offer.coopnode", "mimeType": "application/octet-stream", "buffer": data}
+    await page.set_input_files("#file", upload)  # type: ignore[arg-type]
+
+
+async def test_buyer_verifies_listing_from_its_page(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
+    requested_urls: list[str] = []
+    page.on("request", lambda request: requested_urls.append(request.url))
+    await page.goto(f"{shop.url}/listing/{seller_id(coop)}/rye%2F1%20kg")
+    await page.get_by_role("link", name="Check this offer").click()
+    await expect_verdict(page, "Nearly done: is it the right co-op?")
+    assert coop_id(coop) == (await visible_text(page, ".number")).replace(" ", "")
+
+    await page.get_by_role("button", name="It is the same number").click()
+    await expect_verdict(page, "This offer is genuine")
+    assert await visible_text(page, "#offer") == "Rye bread\n4.20 EUR\nAnna's Bakery · 12 in stock, said just now"
+    checks = await visible_text(page, "#checks")
+    assert "Anna's Bakery has signed this price: 4.20 EUR." in checks
+    assert "is a member of the co-op in good standing, as of page" in checks
+    assert "a newer word" in await visible_text(page, "#limits")
+
+    await page.reload()  # the co-op ID is remembered
+    await expect_verdict(page, "This offer is genuine")
+    assert {url.split("/", 3)[2] for url in requested_urls if not url.startswith("data:")} == {shop.url.split("//")[1]}
+
+
+async def test_buyer_verifies_testimonial(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
+    core = coop.shops[1].core
+    fields = {"epoch": 0, "goal": "Bread at six", "result": "partly", "text": "Nearly every day", "minutes": 90}
+    parties = {"buyer": make_party_id(core.member_id), "about": coop.shops[0].core.member_id}
+    extra = {"measures": [], "at_ms": time.time_ns() // 1_000_000}
+    raw_coop_id = core.require_membership().coop_id
+    testimonial = room_testimonial.sign_testimonial(
+        {**fields, **parties, **extra}, coop_id=raw_coop_id, seed=core.keys.signing_seed
+    )
+    await shop.publish(
+        (
+            TESTIMONIAL,
+            testimonial.key,
+            records.encode_record(TESTIMONIAL, testimonial.key, {"said": testimonial.signed.to_bytes()}),
+        )
+    )
+    await page.goto(f"{shop.url}/members/{seller_id(coop)}")
+    await page.get_by_role("link", name="Check this reference").click()
+    await expect_verdict(page, "Nearly done: is it the right co-op?")
+    await page.get_by_role("button", name="It is the same number").click()
+    await expect_verdict(page, "This reference is genuine", f"Member {core.member_id.hex()[:12]} has signed this on")
+    about = f"Said of member {seller_id(coop)[:12]} · Nearly every day · 1.5 h of help"
+    assert await visible_text(page, "#offer") == f"Bread at six\nPartly reached\n{about}"
+
+
+INVALID_CASES = {
+    "another price": "This is not what the shop has signed. Price, text or stock has been changed.",
+    "another key": "Somebody else has signed this in the shop's name.",
+    "expel": "The members have expelled",
+    "another co-op": "This proof is from another co-op than the one whose number you have entered.",
+    "cut off": "The proof ends too early: a part of it is missing. Fetch it again.",
+    "a stranger": "The seller does not belong to this co-op.",
+    "no such article": "does not sell this article, or not any more.",
+}
+
+
+async def test_invalid_proofs_are_explained(page: Page, tmp_path: Path) -> None:
+    """Both the verifier page and the proofs are loaded from local files."""
+    (tmp_path / "check.html").write_text(verifier.build_page()[0], "utf-8")
+    await page.goto((tmp_path / "check.html").as_uri())
+    for name, sentence in INVALID_CASES.items():
+        case: OfferCase = CASES[name]
+        await page.get_by_label("Number of the co-op").fill(case.coop_id.hex())
+        await upload_proof(page, case.data)
+        await expect_verdict(page, "Do not rely on this offer", sentence, f"({case.expect})" if case.expect else "")
+    await page.get_by_label("Number of the co-op").fill(CASES["an offer"].coop_id.hex())
+    await upload_proof(page, CASES["an offer"].data)
+    await expect_verdict(page, "This offer is genuine, but old")
+
+
+async def test_proof_older_than_one_seen_before_is_rejected(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
+    address = f"{shop.url}/listing/{seller_id(coop)}/rye%2F1%20kg"
+    await page.goto(f"{shop.url}/verify")
+    await page.get_by_label("Number of the co-op").fill(coop_id(coop))
+    await page.get_by_label("Web address of the offer").fill(address)
+    await page.get_by_role("button", name="Check").click()
+    await expect_verdict(page, "This offer is genuine")
+    async with page.expect_download() as download:
+        await page.get_by_role("link", name="keep this proof").click()
+    old = await (await download.value).path()
+
+    await shop.publish(bread_listing(490))
+    await page.get_by_role("button", name="Check").click()
+    await expect(page.locator("#price")).to_have_text("4.90 EUR")
+    await page.set_input_files("#file", old)
+    await expect_verdict(page, "Do not rely on this offer", "you have already seen something newer")
+
+
+async def test_proof_can_be_fetched_from_another_member(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
+    async with running_node(coop.shops[1]) as other:
+        await page.goto(f"{other.url}/verify#/listing/{seller_id(coop)}/rye%2F1%20kg")
+        await expect_verdict(page, "Nearly done: is it the right co-op?")
+        await page.get_by_label("Ask another member").fill(shop.url)
+        async with page.expect_request(f"{shop.url}/api/v1/proof/listing/**"):
+            await page.get_by_role("button", name="Check").click()
+        await expect_verdict(page, "Nearly done: is it the right co-op?")
+
+
+async def test_input_and_network_errors_are_explained(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
+    await page.goto(f"{shop.url}/verify")
+    for address, sentence in {
+        "": "Enter the address of an offer",
+        f"{shop.url}/members": "This is not the address of an offer",
+        f"http://127.0.0.1:9/listing/{seller_id(coop)}/x": "127.0.0.1:9 cannot be reached",
+        f"{shop.url}/listing/{'0' * 40}/x": "knows nothing of this offer",
+    }.items():
+        await page.get_by_label("Web address of the offer").fill(address)
+        await page.get_by_role("button", name="Check").click()
+        await expect_error(page, sentence)
+    await page.get_by_label("Number of the co-op").fill("12 34")
+    await page.get_by_role("button", name="Check").click()
+    await expect_error(page, "has 64 digits")
+
+
+@pytest.mark.parametrize("host", ["localhost", INSECURE_HOST])
+async def test_browser_verifier_passes_test_vectors(browser: Browser, host: str) -> None:
+    """Uses WebCrypto signatures in a secure context, and the fallback over plain HTTP."""
+
+    async def serve(route: Route) -> None:
+        path = ROOT / route.request.url.split("/", 3)[3]
+        kind = "text/javascript" if path.suffix == ".mjs" else "text/html"
+        await route.fulfill(body=path.read_text("utf-8") if path.is_file() else "<p>", content_type=kind)
+
+    page = await browser.new_page()
+    await page.route("**/*", serve)
+    await page.goto(f"http://{host}/")
+    for name in ("keys", "identity", "extracts", "proofs"):
+        judge = "async text => (await import('/tests/verifier/judge.mjs')).judge(text)"
+        result = await page.evaluate(judge, (ROOT / f"protocol/vectors/{name}.json").read_text("utf-8"))
+        assert (result["failed"], result["native"]) == ([], host == "localhost")

@@ -1,0 +1,18 @@
+"""Adapters that run conformance vectors against `coopnode.protocol`.
+
+`OPERATIONS` maps a vector's `op` to a function from its `in` to its `out`. Invalid input raises `ProtocolError`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from tests.conformance.adapters import core, goal_rooms, governance, orders, state_proofs, treasury
+from tests.conformance.adapters.core import VectorInput, VectorOutput
+
+OPERATIONS: dict[str, Callable[[VectorInput], VectorOutput]] = {
+    name.removeprefix("op_"): function
+    for module in (core, governance, state_proofs, orders, goal_rooms, treasury)
+    for name, function in vars(module).items()
+    if name.startswith("op_")
+}

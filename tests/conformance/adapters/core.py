@@ -1,0 +1,357 @@
+"""Vector adapters for encoding, identity, catalogs, the wire protocol, invitations and tally methods."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from dataclasses import asdict
+from typing import Any
+
+from coopnode.protocol import encoding
+from coopnode.protocol.catalog import chunks, head, proof, proved_records, records, trie
+from coopnode.protocol.crypto import identity, keys, signing
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import invitation, statements, tally
+from coopnode.protocol.limits import REQUEST_TIMEOUT_MS
+from coopnode.protocol.p2p import messages, pull, reconciliation, session
+
+COMPARED_MESSAGE_TYPES = (messages.HelloMessage, messages.AuthMessage, messages.PongMessage)
+VectorInput = dict[str, Any]
+VectorOutput = dict[str, Any]
+
+
+def unhex(text: str) -> bytes:
+    """Decode space-separated parts of the form `hex` or `hex*count`: `61*3 62` is 61616162."""
+    parts = [part.partition("*") for part in text.split()]
+    return b"".join(bytes.fromhex(digits) * int(times or "1") for digits, _, times in parts)
+
+
+def format_diagnostic(value: Any) -> str:
+    """Format a value in diagnostic notation: nil, true, 12, "text", h'00', [..], {..}."""
+    match value:
+        case None:
+            return "nil"
+        case bytes():
+            return f"h'{value.hex()}'"
+        case list():
+            return f"[{', '.join(map(format_diagnostic, value))}]"
+        case dict():
+            return f"{{{', '.join(f'{format_diagnostic(key)}: {format_diagnostic(item)}' for key, item in value.items())}}}"
+        case _:
+            return json.dumps(value)
+
+
+def identity_from_input(inputs: VectorInput) -> identity.MemberIdentity:
+    member_id = unhex(inputs["member"]) if inputs.get("member") else None
+    settled = unhex(inputs["settled"]) if inputs.get("settled") else None
+    return identity.resolve_identity(
+        [identity.decode_identity_statement(unhex(encoded)) for encoded in inputs["log"]], member_id, settled
+    )
+
+
+def summary_to_json(summary: trie.SubtreeSummary) -> VectorOutput:
+    return {"count": summary.count, "size": summary.size, "hash": summary.hash.hex()}
+
+
+def summarize_pairs(pairs: list[list[str]]) -> trie.SubtreeSummary:
+    return trie.summarize_entries(trie.make_entries((unhex(key), unhex(value)) for key, value in pairs))
+
+
+def op_decode(inputs: VectorInput) -> VectorOutput:
+    return {"value": format_diagnostic(encoding.decode(unhex(inputs["data"]), inputs["max_bytes"]))}
+
+
+def op_inflate(inputs: VectorInput) -> VectorOutput:
+    return {"raw": encoding.inflate(unhex(inputs["data"]), inputs["max_bytes"]).hex()}
+
+
+def op_verify(inputs: VectorInput) -> VectorOutput:
+    keys.verify_signature(unhex(inputs["public"]), unhex(inputs["signature"]), unhex(inputs["message"]))
+    return {"key_id": keys.compute_key_id(unhex(inputs["public"])).hex()}
+
+
+def op_signed(inputs: VectorInput) -> VectorOutput:
+    signed = signing.parse_signed_object(unhex(inputs["data"]), inputs["max_body"])
+    signing.verify_object(signed, inputs["kind"], unhex(inputs["coop"]), unhex(inputs["public"]))
+    signing_input = signing.build_signing_input(inputs["kind"], unhex(inputs["coop"]), signed.body)
+    return {"id": signed.object_id.hex(), "covered": signing_input.hex()}
+
+
+def op_identity_read(inputs: VectorInput) -> VectorOutput:
+    parsed = identity.decode_identity_statement(unhex(inputs["data"]))
+    return {"id": parsed.statement_id.hex(), "seq": parsed.seq, "epoch": parsed.epoch}
+
+
+def op_identity_fold(inputs: VectorInput) -> VectorOutput:
+    resolved = identity_from_input(inputs)
+    return {
+        "member": resolved.member_id.hex(),
+        "log": [statement.statement_id.hex() for statement in resolved.log],
+        "frozen": resolved.is_frozen,
+    }
+
+
+def op_identity_follows(inputs: VectorInput) -> VectorOutput:
+    return {
+        "priority": identity.get_signer_priority(
+            identity.decode_identity_statement(unhex(inputs["new"])),
+            identity.decode_identity_statement(unhex(inputs["before"])),
+        )
+    }
+
+
+def op_statement_read(inputs: VectorInput) -> VectorOutput:
+    parsed = statements.decode_statement(unhex(inputs["data"]))
+    return {
+        "kind": parsed.kind,
+        "id": parsed.statement_id.hex(),
+        "member": parsed.member_id.hex(),
+        "slot": parsed.slot.hex(),
+    }
+
+
+def op_statement_verify(inputs: VectorInput) -> VectorOutput:
+    statements.verify_statement(
+        statements.decode_statement(unhex(inputs["data"])), unhex(inputs["coop"]), identity_from_input(inputs)
+    )
+    return {}
+
+
+def op_statement_replaces(inputs: VectorInput) -> VectorOutput:
+    statements.check_statement_supersedes(
+        statements.decode_statement(unhex(inputs["new"])), statements.decode_statement(unhex(inputs["current"]))
+    )
+    return {}
+
+
+def op_record(inputs: VectorInput) -> VectorOutput:
+    records.check_collection(inputs["collection"])
+    return {
+        "value": format_diagnostic(
+            records.decode_record(inputs["collection"], unhex(inputs["key"]), unhex(inputs["value"]))
+        )
+    }
+
+
+def op_trie(inputs: VectorInput) -> VectorOutput:
+    return summary_to_json(summarize_pairs(inputs["records"]))
+
+
+def op_state(inputs: VectorInput) -> VectorOutput:
+    collections = {name: summarize_pairs(pairs) for name, pairs in inputs["collections"].items()}
+    return {"body": trie.encode_state_body(collections).hex(), "root": trie.compute_state_root(collections).hex()}
+
+
+def op_chunk(inputs: VectorInput) -> VectorOutput:
+    chunk = chunks.decode_chunk(unhex(inputs["data"]), inputs["prefix"])
+    summary = trie.summarize_entries(chunk.entries, len(inputs["prefix"]))
+    if inputs.get("expected") not in (None, summary.hash.hex()):
+        raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "another hash was expected")
+    return summary_to_json(summary)
+
+
+def op_operations(inputs: VectorInput) -> VectorOutput:
+    bodies = {name: unhex(body) for name, body in inputs["bodies"].items()}
+    chunks.decode_delta(bodies)
+    summary = chunks.summarize_delta(bodies)
+    if "head" in inputs:
+        parsed = head.decode_head(unhex(inputs["head"]))
+        if (summary.root, summary.count, summary.size) != (parsed.ops_root, parsed.ops_count, parsed.ops_bytes):
+            raise ProtocolError(RejectionReason.OPS_MISMATCH, "the operations are not those of the head")
+    return {"root": summary.root.hex(), "count": summary.count, "size": summary.size}
+
+
+def _start_sync(inputs: VectorInput) -> pull.TrieSync:
+    # Pretend that every local subtree differs, so that all non-empty subtrees are requested.
+    other = trie.SubtreeSummary(1, 1, bytes([255] * 32))
+    sync = pull.TrieSync(head.decode_head(unhex(inputs["head"])), {}, lambda _collection, _prefix: other)
+    (request,) = sync.next_requests()
+    sync.receive(request, messages.TrieResponse(1, None, unhex(inputs["state"]), []))
+    return sync
+
+
+def op_walk_state(inputs: VectorInput) -> VectorOutput:
+    sync = _start_sync(inputs)
+    assert sync.collections is not None
+    return {"collections": list(sync.collections), "author_fault": sync.author_fault is not None}
+
+
+def op_walk_nodes(inputs: VectorInput) -> VectorOutput:
+    """Check one response for the root prefix of the `listing` collection."""
+    sync = _start_sync(inputs)
+    (request,) = sync.next_requests()
+    response = messages.decode_wire_message(unhex(inputs["nodes"]))
+    assert isinstance(response, messages.TrieResponse)
+    sync.receive(request, response)
+    return {"below": [prefix for pending in sync.next_requests() for prefix in pending.prefixes]}
+
+
+def op_proof(inputs: VectorInput) -> VectorOutput:
+    key = unhex(inputs["key"])
+    finding = proof.verify_record_proof(
+        unhex(inputs["proof"]), head.decode_head(unhex(inputs["head"])), inputs["collection"], key
+    )
+    if "value" in inputs:
+        finding.check_value(key, unhex(inputs["value"]))
+    return {"entry": None if finding.entry is None else finding.entry.hex()}
+
+
+def op_proved(inputs: VectorInput) -> VectorOutput:
+    bundle = proved_records.decode_proved_records(unhex(inputs["data"]))
+    for row in bundle.rows:
+        row.verify()
+    return {
+        "rows": [
+            [row.head.stream.member_id.hex(), row.collection, row.key.hex(), row.value is not None]
+            for row in bundle.rows
+        ]
+    }
+
+
+def op_head_read(inputs: VectorInput) -> VectorOutput:
+    parsed = head.decode_head(unhex(inputs["data"]))
+    return {
+        "id": parsed.head_id.hex(),
+        "epoch": parsed.version.epoch,
+        "rev": parsed.version.rev,
+        "root": parsed.state_root.hex(),
+    }
+
+
+def op_head_verify(inputs: VectorInput) -> VectorOutput:
+    head.verify_head(head.decode_head(unhex(inputs["data"])), unhex(inputs["coop"]), identity_from_input(inputs))
+    return {}
+
+
+def op_head_replaces(inputs: VectorInput) -> VectorOutput:
+    head.check_head_supersedes(head.decode_head(unhex(inputs["new"])), head.decode_head(unhex(inputs["current"])))
+    return {}
+
+
+def op_head_tie(inputs: VectorInput) -> VectorOutput:
+    first, second = head.decode_head(unhex(inputs["one"])), head.decode_head(unhex(inputs["other"]))
+    return {"holds": (first if head.wins_tie(first, second) else second).head_id.hex()}
+
+
+def op_head_now(inputs: VectorInput) -> VectorOutput:
+    head.check_not_future(head.decode_head(unhex(inputs["data"])), inputs["now_ms"])
+    return {}
+
+
+def op_message(inputs: VectorInput) -> VectorOutput:
+    return {"number": messages.decode_wire_message(unhex(inputs["data"])).number}
+
+
+def ids_from_input(inputs: VectorInput) -> list[bytes]:
+    return [hashlib.sha256(f"item {k}".encode()).digest() for begin, end in inputs["ids"] for k in range(begin, end)]
+
+
+def ranges_to_json(ranges: list[list[Any]]) -> list[list[Any]]:
+    def to_hex(value: Any) -> Any:
+        if isinstance(value, list):
+            return [to_hex(item) for item in value]
+        return None if value is None else value.hex()
+
+    return [[bound.hex(), mode, to_hex(payload)] for bound, mode, payload in ranges]
+
+
+def op_reconcile_answer(inputs: VectorInput) -> VectorOutput:
+    request = messages.decode_wire_message(unhex(inputs["question"]))
+    assert isinstance(request, messages.ReconcileRequest)
+    return {
+        "ranges": ranges_to_json(
+            reconciliation.build_reconcile_response(ids_from_input(inputs), request, bytes(8), 0).ranges
+        )
+    }
+
+
+def op_reconcile_ask(inputs: VectorInput) -> VectorOutput:
+    reconciler = reconciliation.SetReconciler(ids_from_input(inputs), unhex(inputs["salt"]))
+    waiting = reconciler.next_requests()
+    requests, missing, extra = list(waiting), set[bytes](), set[bytes]()
+    for data in inputs["answers"]:
+        response = messages.decode_wire_message(unhex(data))
+        assert isinstance(response, messages.ReconcileResponse)
+        difference = reconciler.receive(waiting.pop(0), response)
+        missing.update(difference.remote_only)
+        extra.update(difference.local_only)
+        new_requests = reconciler.next_requests()
+        waiting += new_requests
+        requests += new_requests
+    return {
+        "asked": [ranges_to_json(item.ranges) for item in requests],
+        "lacking": sorted(item.hex() for item in missing),
+        "spare": sorted(item.hex() for item in extra),
+        "done": reconciler.is_done,
+    }
+
+
+def op_transcript(inputs: VectorInput) -> VectorOutput:
+    dialer, listener = (
+        messages.decode_wire_message(unhex(inputs["dialer"])),
+        messages.decode_wire_message(unhex(inputs["listener"])),
+    )
+    assert isinstance(dialer, messages.HelloMessage)
+    assert isinstance(listener, messages.HelloMessage)
+    sides = [[hello.member_id, hello.instance, hello.nonce] for hello in (dialer, listener)]
+    return {role: encoding.encode([role, *sides]).hex() for role in ("dialer", "listener")}
+
+
+def op_session(inputs: VectorInput) -> VectorOutput:
+    """Run one side of a session against the other side's recorded messages."""
+    own_identity = identity.resolve_identity(
+        [identity.decode_identity_statement(unhex(encoded)) for encoded in inputs["log"]]
+    )
+    local = session.LocalPeer(unhex(inputs["coop"]), own_identity, unhex(inputs["seed"]), unhex(inputs["instance"]))
+    connection = session.PeerSession(local, session.SessionRole(inputs["role"]), unhex(inputs["nonce"]), 0)
+    requests = [messages.decode_wire_message(unhex(encoded)) for encoded in inputs.get("asks", [])]
+    now_ms, answered, sent = 0, 0, connection.data_to_send()
+    for data in map(unhex, inputs["receive"]):
+        for event in connection.receive(data, now_ms):
+            if isinstance(event, session.SessionClosed) and event.reason is not None:
+                raise ProtocolError(event.reason, event.detail)
+            if isinstance(event, session.ResponseReceived):
+                answered += 1
+            if isinstance(event, session.SessionOpened):
+                for request in requests:
+                    assert isinstance(request, messages.PeerRequest)
+                    connection.send_request(request, now_ms)
+                if inputs.get("late"):
+                    now_ms = REQUEST_TIMEOUT_MS
+                    connection.tick(now_ms)
+        sent += connection.data_to_send()
+    # When to send requests and pings is up to the implementation, so vectors omit them.
+    compared = [
+        encoded.hex() for encoded in sent if isinstance(messages.decode_wire_message(encoded), COMPARED_MESSAGE_TYPES)
+    ]
+    return {"state": connection.state.name.lower(), "sent": compared, "answered": answered}
+
+
+def op_invitation(inputs: VectorInput) -> VectorOutput:
+    parsed = invitation.parse_invitation(inputs["text"])
+    return {
+        "coop": parsed.coop_id.hex(),
+        "statement": parsed.statement.statement_id.hex(),
+        "endpoints": list(parsed.endpoints),
+    }
+
+
+def _question_from_input(inputs: VectorInput) -> tally.PollQuestion:
+    fields = dict(inputs["question"])
+    option_count, tie_break_order = fields.pop("options"), tuple(fields.pop("lots"))
+    return tally.PollQuestion(**fields, option_count=option_count, tie_break_order=tie_break_order)
+
+
+def op_count(inputs: VectorInput) -> VectorOutput:
+    # Round-trip through JSON to turn tuples into lists.
+    result: VectorOutput = json.loads(
+        json.dumps(asdict(tally.count_choices(_question_from_input(inputs), inputs["choices"]))).replace(
+            '"passed"', '"carried"'
+        )
+    )
+    return result
+
+
+def op_choice(inputs: VectorInput) -> VectorOutput:
+    tally.check_choice(_question_from_input(inputs), inputs["choice"])
+    return {}

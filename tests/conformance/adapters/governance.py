@@ -1,0 +1,152 @@
+"""Vector adapters for blocks, the co-op state and polls."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import asdict
+
+from coopnode.protocol import encoding, validation
+from coopnode.protocol.crypto import identity
+from coopnode.protocol.crypto.identity import MemberIdentity
+from coopnode.protocol.governance import (
+    ballot_lists,
+    block_validation,
+    blocks,
+    parameters,
+    polls,
+    snapshot,
+    state,
+    statements,
+)
+from coopnode.protocol.governance.actions.context import BlockContext
+from coopnode.protocol.governance.actions.voting import check_countable
+from coopnode.protocol.governance.state import CoopState
+from tests.conformance.adapters.core import VectorInput, VectorOutput, unhex
+
+
+def action_context_from_input(inputs: VectorInput, coop_state: CoopState) -> BlockContext:
+    """Return the action context of a node with this state and the vector's identity statements."""
+    logs: dict[bytes, list[identity.IdentityStatement]] = {}
+    member_of: dict[bytes | None, bytes] = {}
+    for statement in sorted(
+        (identity.decode_identity_statement(unhex(encoded)) for encoded in inputs["identities"]),
+        key=lambda statement: statement.seq,
+    ):
+        member_id = member_of[statement.statement_id] = (
+            statement.member_id if statement.prev is None else member_of[statement.prev]
+        )
+        logs.setdefault(member_id, []).append(statement)
+    identities: dict[bytes, MemberIdentity] = {}
+    for member_id, log in logs.items():
+        entry = coop_state.members.get(member_id)
+        identities[member_id] = identity.resolve_identity(log, member_id, None if entry is None else entry.identity_id)
+    return BlockContext(identities.get)
+
+
+def state_from_input(inputs: VectorInput) -> CoopState:
+    block = blocks.parse_block(statements.decode_statement_as(unhex(inputs["page"]), statements.BLOCK))
+    genesis = blocks.CoopGenesis(unhex(inputs["coop"]), "", (), 0, {}, {}, b"")
+    return snapshot.restore_state(((unhex(key), unhex(value)) for key, value in inputs["rows"]), genesis, block)
+
+
+def _rows(coop_state: CoopState) -> dict[str, str]:
+    return {key.hex(): value.hex() for key, value in sorted(coop_state.rows())}
+
+
+def op_genesis(inputs: VectorInput) -> VectorOutput:
+    genesis = blocks.verify_genesis(unhex(inputs["bundle"]), unhex(inputs["coop"]))
+    coop_state = state.create_genesis_state(genesis)
+    founders = [item.member_id.hex() for item in genesis.founders]
+    rows = [list(item) for item in _rows(coop_state).items()]
+    return {"name": genesis.name, "founders": founders, "rows": rows, "state": coop_state.state_hash.hex()}
+
+
+def op_standing(inputs: VectorInput) -> VectorOutput:
+    policy, name = inputs["policy"], inputs["name"]
+    parameter = parameters.PARAMETERS.get(name)
+    if parameter is not None and parameter.choices:
+        return {"holds": parameters.get_choice_parameter(policy, name), "reach": None}
+    reach = list(parameters.get_allowed_range(policy, name))
+    return {"holds": parameters.get_int_parameter(policy, name), "reach": reach}
+
+
+def op_acts(inputs: VectorInput) -> VectorOutput:
+    before = state_from_input(inputs)
+    action_list = encoding.decode(unhex(inputs["acts"]), 16384)
+    validation.array(lambda value, name: validation.check_fields(value, {}, allow_extra=True), 0, 64)(
+        action_list, "acts"
+    )
+    slot, time_ms = inputs["at"]
+    after = block_validation.execute_block(
+        before, before, slot, time_ms, action_list, action_context_from_input(inputs, before)
+    )
+    old, new = _rows(before), _rows(after)
+    changed = [[key, new.get(key)] for key in sorted(old.keys() | new.keys()) if old.get(key) != new.get(key)]
+    return {"changed": changed, "state": after.state_hash.hex()}
+
+
+def op_runs(inputs: VectorInput) -> VectorOutput:
+    coop_state = state.create_genesis_state(blocks.verify_genesis(unhex(inputs["bundle"]), unhex(inputs["coop"])))
+    action_context = action_context_from_input(inputs, coop_state)
+    for data in inputs["runs"]:
+        new_blocks = block_validation.trim_certificate(blocks.decode_certificate(unhex(data)), coop_state)
+        if new_blocks is not None:
+            coop_state = block_validation.verify_certificate(new_blocks, coop_state, action_context)
+            action_context = action_context.with_block_identities(coop_state)
+    return {
+        "slot": coop_state.slot,
+        "page": coop_state.block_id.hex(),
+        "teller_epoch": coop_state.teller_epoch,
+        "tellers": [item.hex() for item in coop_state.tellers],
+        "state": coop_state.state_hash.hex(),
+    }
+
+
+def op_page_now(inputs: VectorInput) -> VectorOutput:
+    block_validation.check_block_time(
+        blocks.parse_block(statements.decode_statement_as(unhex(inputs["page"]), statements.BLOCK)), inputs["now_ms"]
+    )
+    return {}
+
+
+def op_ballot(inputs: VectorInput) -> VectorOutput:
+    coop_state, ballot = (
+        state_from_input(inputs),
+        statements.decode_statement_as(unhex(inputs["ballot"]), statements.BALLOT),
+    )
+    check_countable(ballot, coop_state.require_open_poll(ballot.fields["proposal"]), coop_state)
+    return {}
+
+
+def op_tally(inputs: VectorInput) -> VectorOutput:
+    coop_state = state_from_input(inputs)
+    ballots = [statements.decode_statement_as(unhex(item), statements.BALLOT) for item in inputs["ballots"]]
+    tally = polls.tally_ballots(coop_state.polls[unhex(inputs["poll"])], ballots)
+    return {
+        "count": json.loads(json.dumps(asdict(tally.count)).replace('"passed"', '"carried"')),
+        "entitled": tally.eligible_count,
+        "quorum": tally.quorum,
+        "doubled": tally.equivocator_count,
+        "reached": tally.has_quorum,
+        "carried": tally.is_passed,
+    }
+
+
+def op_seen_lists(inputs: VectorInput) -> VectorOutput:
+    parts = [statements.decode_statement_as(unhex(item), statements.BALLOT_LIST) for item in inputs["seen"]]
+    lists = ballot_lists.assemble_ballot_lists(parts, list(map(unhex, inputs["tellers"])))
+    return {"lists": {teller.hex(): [ballot_id.hex() for ballot_id in item.ids] for teller, item in lists.items()}}
+
+
+def op_seen_count(inputs: VectorInput) -> VectorOutput:
+    ballots = [
+        ballot_lists.make_ballot_ref(statements.decode_statement_as(unhex(item), statements.BALLOT))
+        for item in inputs["ballots"]
+    ]
+    lists = [ballot_lists.make_ballot_list(map(unhex, item)) for item in inputs["lists"]]
+    chosen = ballot_lists.select_ballots(lists, {item.ballot_id: item for item in ballots}, inputs["tellers"])
+    return {
+        "counted": [item.ballot_id.hex() for item in chosen.counted],
+        "doubled": [item.hex() for item in chosen.equivocators],
+        "root": ballot_lists.hash_ballots(chosen.counted).hex(),
+    }

@@ -1,0 +1,115 @@
+"""Vector adapters for direct messages, envelopes and orders."""
+
+from __future__ import annotations
+
+from coopnode.protocol import allocation
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.messaging import envelopes, messages
+from coopnode.protocol.orders import reducer as order_reducer
+from coopnode.protocol.orders.models import OrderState
+from coopnode.protocol.orders.totals import OrderTotal, compute_total
+from tests.conformance.adapters.core import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
+
+LINE_COUNTERS = ("ordered", "accepted", "called_off", "packed", "received", "returning", "taken_back", "billed")
+
+
+def op_letter_read(inputs: VectorInput) -> VectorOutput:
+    message = messages.decode_direct_message(unhex(inputs["data"]))
+    return {"id": message.message_id.hex(), "kind": message.kind, "begins": message.starts_thread}
+
+
+def op_letter_verify(inputs: VectorInput) -> VectorOutput:
+    messages.verify_direct_message(
+        messages.decode_direct_message(unhex(inputs["data"])), unhex(inputs["coop"]), identity_from_input(inputs)
+    )
+    return {}
+
+
+def op_letter_content(inputs: VectorInput) -> VectorOutput:
+    return message_to_json(*messages.decode_plaintext(unhex(inputs["data"])))
+
+
+def message_to_json(message: messages.DirectMessage, private: bytes | None) -> VectorOutput:
+    private_fields = None if private is None else format_diagnostic(messages.decode_private_part(message, private))
+    return {"letter": message.message_id.hex(), "private": private_fields}
+
+
+def op_letter_order(inputs: VectorInput) -> VectorOutput:
+    leading, other = (
+        [messages.decode_direct_message(unhex(item)) for item in inputs[side]] for side in ("leading", "other")
+    )
+    return {"letters": [item.message_id.hex() for item in messages.merge_messages(leading, other)]}
+
+
+def op_mail_read(inputs: VectorInput) -> VectorOutput:
+    envelope = envelopes.decode_packet(unhex(inputs["data"]))
+    return {"id": envelope.packet_id.hex(), "kind": envelope.kind}
+
+
+def op_mail_verify(inputs: VectorInput) -> VectorOutput:
+    envelopes.verify_packet(
+        envelopes.decode_packet(unhex(inputs["data"])), unhex(inputs["coop"]), identity_from_input(inputs)
+    )
+    return {}
+
+
+def op_envelope_open(inputs: VectorInput) -> VectorOutput:
+    return message_to_json(
+        *envelopes.decrypt_envelope(
+            envelopes.decode_packet(unhex(inputs["data"])), unhex(inputs["coop"]), unhex(inputs["secret"])
+        )
+    )
+
+
+def op_mail_posted(inputs: VectorInput) -> VectorOutput:
+    return {"pieces": len(envelopes.decode_packet_batch(unhex(inputs["data"])))}
+
+
+def op_mail_answers(inputs: VectorInput) -> VectorOutput:
+    return {"verdicts": [verdict for verdict, _ in envelopes.decode_delivery_results(unhex(inputs["data"]))]}
+
+
+def op_order(inputs: VectorInput) -> VectorOutput:
+    order = order_reducer.reduce_order([messages.decode_direct_message(unhex(item)) for item in inputs["letters"]])
+    last = order.history[-1]
+    if last.reason is not None:
+        raise ProtocolError(last.reason, last.detail)
+    return {**order_to_json(order), "history": [entry.reason and entry.reason.value for entry in order.history]}
+
+
+def order_to_json(order: OrderState) -> VectorOutput:
+    return {
+        "status": order.status.value,
+        "counts": [[getattr(item, name) for name in LINE_COUNTERS] for item in order.lines],
+        "parcels": [[item.state.value, item.received] for item in order.shipments],
+        "bills": [
+            [item.number, item.total.total_minor]
+            for item in sorted(
+                (*order.invoices, *order.credit_notes), key=lambda item: history_index(order, item.message_id)
+            )
+        ],
+        "sum": totals_to_json(order.total),
+        "owed": order.balance_due_minor,
+    }
+
+
+def history_index(order: OrderState, message_id: bytes) -> int:
+    return [entry.message.message_id for entry in order.history].index(message_id)
+
+
+def totals_to_json(order_totals: OrderTotal) -> list[list[int | None]]:
+    return [[rate.tax_bp, rate.net_minor, rate.tax_minor] for rate in order_totals.rates]
+
+
+def op_order_split(inputs: VectorInput) -> VectorOutput:
+    parts = (
+        allocation.allocate_by_weight(inputs["total"], inputs["weights"])
+        if "weights" in inputs
+        else allocation.allocate_by_shapley(inputs["costs"])
+    )
+    return {"parts": parts}
+
+
+def op_order_sum(inputs: VectorInput) -> VectorOutput:
+    order_totals = compute_total(((item, item["packs"]) for item in inputs["lines"]), inputs["delivery"])
+    return {"rates": totals_to_json(order_totals), "total": order_totals.total_minor}

@@ -1,0 +1,47 @@
+"""Vector adapters for countersignatures and account reconciliation."""
+
+from __future__ import annotations
+
+from coopnode.protocol.catalog import countersignatures, records
+from coopnode.protocol.treasury import accounts
+from coopnode.protocol.treasury.accounts import ACCOUNT_COLLECTION
+from tests.conformance.adapters.core import VectorInput, VectorOutput, unhex
+
+
+def op_witnessed(inputs: VectorInput) -> VectorOutput:
+    by_witness = {
+        unhex(member_hex): [countersignatures.decode_witness_list(unhex(key), unhex(value)) for key, value in rows]
+        for member_hex, rows in inputs["said"].items()
+    }
+    author_id = unhex(inputs["about"])
+    listed = countersignatures.merge_witness_lists(by_witness, inputs["office"], author_id, inputs["since_ms"])
+    results = {
+        name: countersignatures.get_confirmed_digests(listed, author_id, is_deleted=is_gone)
+        for name, is_gone in (("marks", False), ("gone", True))
+    }
+    return {name: None if marks is None else sorted(mark.hex() for mark in marks) for name, marks in results.items()}
+
+
+def op_accounts(inputs: VectorInput) -> VectorOutput:
+    by_member = {
+        unhex(member_hex): {
+            accounts.parse_account_key(key.encode()): accounts.parse_account_entry(
+                records.decode_record(ACCOUNT_COLLECTION, key.encode(), unhex(value))
+            )
+            for key, value in rows.items()
+        }
+        for member_hex, rows in inputs["accounts"].items()
+    }
+    reconciled = accounts.reconcile_accounts(by_member)
+    return {
+        "sums": [
+            [
+                *(member_id.hex(), currency, item.sold_minor, item.bought_minor, item.fee_minor),
+                *(item.guest_sales_minor, item.patronage_sales_minor, item.patronage_purchases_minor),
+            ]
+            for (member_id, currency), item in sorted(reconciled.totals.items())
+        ],
+        "differences": [
+            [item.month, item.currency, item.seller.hex(), item.buyer.hex()] for item in reconciled.discrepancies
+        ],
+    }

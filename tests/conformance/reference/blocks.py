@@ -1,0 +1,307 @@
+"""Reference for actions, scheduled effects, blocks and finality certificates (protocol/spec/consensus.md)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.conformance.reference.effects import enact_poll, has_appeal, pending_expulsions
+from tests.conformance.reference.encoding import (
+    Validator,
+    VectorInput,
+    VectorOutput,
+    array_of,
+    binary,
+    check_fields,
+    decode_canonical,
+    one_of,
+    require,
+    tuple_of,
+    unhex,
+)
+from tests.conformance.reference.identity import MEMBER, parse_identity_statement, parse_statement, successor_priority
+from tests.conformance.reference.polls import count_poll, open_poll
+from tests.conformance.reference.state import ReferenceState, parse_genesis, state_from_input
+
+SIGNED = binary(65, 16448)
+ACTION_SCHEMAS: dict[str, dict[str, Validator]] = {
+    "admit": {"invitation": SIGNED, "application": SIGNED},
+    "attest": {"attestations": array_of(1, 64, SIGNED)},
+    "key": {"member": MEMBER, "log": array_of(1, 8, SIGNED)},
+    "leave": {"statement": SIGNED},
+    "wake": {"statement": SIGNED},
+    "return": {"statement": SIGNED},
+    "evidence": {"first": SIGNED, "second": SIGNED},
+    "open": {"proposal": SIGNED, "seconds": array_of(0, 20, SIGNED)},
+}
+QUORUM_SIZES = {1: 1, 2: 2, 3: 3, 4: 3, 5: 4, 6: 4, 7: 5, 10: 7, 13: 9}
+
+
+def apply_action(state: ReferenceState, action: dict[str, Any]) -> None:
+    name = action.get("act")
+    require(type(name) is str, "bad_act")
+    assert name is not None
+    if name == "count":
+        count_poll(state, action)
+        return
+    require(name in ACTION_SCHEMAS, "bad_act")
+    check_fields(action, {"act": one_of(name), **ACTION_SCHEMAS[name]})
+    match name:
+        case "admit":
+            apply_admit(state, action["invitation"], action["application"])
+        case "attest":
+            for data in action["attestations"]:
+                apply_attestation(state, data)
+        case "key":
+            apply_key_change(state, action["member"], action["log"])
+        case "evidence":
+            apply_evidence(state, action["first"], action["second"])
+        case "open":
+            open_poll(state, action["proposal"], action["seconds"])
+        case _:
+            apply_status_change(state, name, action["statement"])
+
+
+def apply_admit(state: ReferenceState, invitation_data: bytes, application_data: bytes) -> None:
+    require(state.get_choice("admission") == "invitation", "bad_act")
+    application = state.check_application(application_data)
+    invitation = parse_statement(invitation_data, "invitation")
+    inviter = state.members.get(invitation["member"])
+    require(inviter is not None, "invitation_void")
+    assert inviter is not None
+    require(inviter["status"] in ("active", "newcomer") and inviter["suspended_ms"] == 0, "invitation_void")
+    state.verify(invitation)
+    used = state.uses.get(invitation["slot_id"], 0)
+    require(application["invitation"] == invitation["slot_id"], "invitation_void")
+    require(state.time_ms <= invitation["until_ms"] and used < invitation["uses"], "invitation_void")
+    state.admit(application, invitation["member"])
+    state.uses[invitation["slot_id"]] = used + 1
+
+
+def apply_attestation(state: ReferenceState, data: bytes) -> None:
+    parsed = parse_statement(data, "attestation")
+    require(state.is_active(parsed["member"]) and parsed["member"] != parsed["about"], "not_entitled")
+    require(parsed["criterion"] in state.criteria(), "unknown_criterion")
+    require(parsed["until_ms"] == 0 or parsed["until_ms"] > state.time_ms, "bad_act")
+    others = {
+        about
+        for (about, _), attesters in state.attested.items()
+        if parsed["member"] in attesters and about != parsed["about"]
+    }
+    if parsed["until_ms"] and parsed["about"] not in state.members:
+        require(sum(subject_id not in state.members for subject_id in others) < 16, "bad_act")
+    state.verify(parsed)
+    authors = state.attested.setdefault((parsed["about"], parsed["criterion"]), {})
+    authors.pop(parsed["member"], None)
+    if parsed["until_ms"]:
+        authors[parsed["member"]] = parsed["until_ms"]
+
+
+def apply_key_change(state: ReferenceState, member: bytes, encoded_log: list[bytes]) -> None:
+    require(member in state.members, "not_member")
+    member_row = state.members[member]
+    previous = state.logs.get(member, {}).get(member_row["identity"])
+    require(previous is not None, "unknown_author")
+    assert previous is not None
+    for current in map(parse_identity_statement, encoded_log):
+        successor_priority(current, previous)
+        previous = current
+    state.record_identity(member, encoded_log)
+
+
+def apply_status_change(state: ReferenceState, kind: str, data: bytes) -> None:
+    parsed = parse_statement(data, kind)
+    member = parsed["member"]
+    require(state.is_member(member), "not_member")
+    state.verify(parsed)
+    member_row = state.members[member]
+    require(member_row["since_slot"] <= parsed["slot"] < state.slot, "bad_act")
+    if kind == "leave":
+        require(state.active() != [member], "bad_act")
+        member_row.update(status="left", suspended_ms=0)
+    if kind == "wake":
+        require(member_row["status"] == "dormant", "bad_act")
+        member_row.update(status="active", absent_ms=0)
+    member_row["since_slot"] = state.slot
+
+
+def apply_evidence(state: ReferenceState, first_data: bytes, second_data: bytes) -> None:
+    first, second = parse_statement(first_data), parse_statement(second_data)
+    require(first["member"] == second["member"] and is_equivocation(first, second), "bad_act")
+    require(state.is_member(first["member"]), "not_member")
+    member_row = state.members[first["member"]]
+    require(member_row["fault"] < first["slot"] <= state.slot, "bad_act")
+    state.verify(first)
+    state.verify(second)
+    member_row["fault"] = first["slot"]
+    state.elected = [member for member in state.elected if member != first["member"]]
+
+
+def is_equivocation(first: dict[str, Any], second: dict[str, Any]) -> bool:
+    kinds = tuple(sorted((first["kind"], second["kind"])))
+    if kinds not in (("page", "page"), ("accept", "accept"), ("final", "final"), ("final", "skip")):
+        return False
+    if (first["teller_epoch"], first["slot"]) != (second["teller_epoch"], second["slot"]):
+        return False
+    if kinds == ("page", "page"):
+        return bool(first["id"] != second["id"])
+    return kinds == ("final", "skip") or first["page"] != second["page"]
+
+
+# Scheduled effects
+
+
+def apply_due_effects(state: ReferenceState) -> None:
+    while True:
+        now = state.time_ms
+        second_join_ms = sorted(member_row["since_ms"] for member_row in state.members.values())[:2][-1]
+        for member_row in state.members.values():
+            wait_ms = min(state.get_number("wait_ms"), member_row["since_ms"] - second_join_ms)
+            if member_row["status"] == "newcomer" and member_row["since_ms"] + wait_ms <= now:
+                member_row["status"] = "active"
+        leaving = pending_expulsions(state)
+        for member, member_row in state.members.items():
+            if member_row["suspended_ms"] <= now and member not in leaving:
+                member_row["suspended_ms"] = 0
+        for holders in state.offices.values():
+            for member in [
+                member_id for member_id, until in holders.items() if until <= now or not state.is_member(member_id)
+            ]:
+                del holders[member]
+        if state.elected_until <= now:
+            state.elected = []
+        for authors in state.attested.values():
+            for member in [member_id for member_id, until in authors.items() if until <= now]:
+                del authors[member]
+        due = [
+            (poll["enact"], poll_id)
+            for poll_id, poll in state.polls.items()
+            if poll["enact"] is not None and poll["enact"] <= now and not has_appeal(state, poll_id)
+        ]
+        if not due:
+            return
+        enact_poll(state, min(due)[1])
+
+
+# Blocks and finality certificates
+
+
+def validate_block(parent: ReferenceState, epoch_state: ReferenceState, block: dict[str, Any]) -> ReferenceState:
+    """Validate a block against its parent's state and return the resulting state."""
+    tellers = epoch_state.tellers()
+    require(block["teller_epoch"] == epoch_state.teller_epoch and block["slot"] > parent.slot, "wrong_slot")
+    require(block["parent"] == parent.block_id, "wrong_parent")
+    require(block["member"] == tellers[block["slot"] % len(tellers)], "wrong_secretary")
+    require(block["time_ms"] >= parent.time_ms, "wrong_time")
+    parent.verify(block)
+    state = execute_block(parent, epoch_state, block["slot"], block["time_ms"], block["acts"])
+    require(state.hash() == block["state"], "wrong_state")
+    state.block_id = block["id"]
+    return state
+
+
+def execute_block(
+    parent: ReferenceState, epoch_state: ReferenceState, slot: int, time_ms: int, actions: list[dict[str, Any]]
+) -> ReferenceState:
+    state = parent.copy()
+    state.slot, state.time_ms = slot, time_ms
+    if parent.teller_epoch != epoch_state.teller_epoch:
+        require(not actions, "bad_act")
+        return state
+    apply_due_effects(state)
+    for action in actions:
+        apply_action(state, action)
+        apply_due_effects(state)
+    if state.tellers() != epoch_state.tellers():
+        state.teller_epoch += 1
+    return state
+
+
+def apply_certificate(before: ReferenceState, data: bytes) -> ReferenceState:
+    value = decode_canonical(data, 2**21)
+    tuple_of(array_of(1, 2048, SIGNED), array_of(1, 13, SIGNED), array_of(0, 10000, SIGNED))(value)
+    blocks = [parse_statement(item, "page") for item in value[0]]
+    finals = [parse_statement(item, "final") for item in value[1]]
+    calls = [parse_statement(item, "reconvene") for item in value[2]]
+    call_parent = calls[0]["parent"] if calls else None
+    ids = [item["id"] for item in blocks]
+    if before.block_id in ids:  # the certificate overlaps the local chain
+        blocks, ids = blocks[ids.index(before.block_id) + 1 :], ids[ids.index(before.block_id) :]
+        calls = calls if call_parent in ids else []
+        if not blocks or (not calls and blocks[0]["teller_epoch"] != before.teller_epoch):
+            return before
+    elif blocks[0]["slot"] <= before.slot:
+        return before
+    require(not calls or call_parent != blocks[-1]["id"], "wrong_parent")
+    before = before.copy()
+    before.is_certified = True
+    state = latest = epoch_state = before
+    waiting = bool(calls)
+    for block in blocks:
+        if waiting and (call_parent == state.block_id or call_parent not in ids):
+            state = latest = epoch_state = apply_reconvene(state, calls, block["time_ms"])
+            waiting = False
+        was_over = state.teller_epoch != epoch_state.teller_epoch
+        state = validate_block(state, epoch_state, block)
+        latest = latest if was_over else state
+    tellers, epoch_state.logs = epoch_state.tellers(), state.logs
+    for final in finals:
+        named = (final["teller_epoch"], final["slot"], final["page"])
+        require(named == (blocks[-1]["teller_epoch"], blocks[-1]["slot"], blocks[-1]["id"]), "wrong_slot")
+        require(final["member"] in tellers, "not_entitled")
+        epoch_state.verify(final)
+    require(len({final["member"] for final in finals}) >= QUORUM_SIZES[len(tellers)], "not_enough_finals")
+    return latest
+
+
+def apply_reconvene(before: ReferenceState, calls: list[dict[str, Any]], time_ms: int) -> ReferenceState:
+    active = before.active()
+    call_times: dict[bytes, int] = {}
+    for call in calls:
+        require(call["parent"] == before.block_id, "wrong_parent")
+        require(call["member"] in active, "not_entitled")
+        before.verify(call)
+        call_times[call["member"]] = max(call["said_ms"], before.time_ms, call_times.get(call["member"], 0))
+    needed = next(number for number in range(len(active) + 1) if 3 * number > 2 * len(active))
+    needed = 2 if len(active) == 3 else needed
+    require(len(call_times) >= needed, "not_enough_finals")
+    require(time_ms >= sorted(call_times.values())[needed - 1] + before.get_number("reconvene_ms"), "wrong_time")
+    state = before.copy()
+    for member in set(active) - set(call_times):
+        state.members[member].update(status="dormant", since_slot=before.slot)
+    state.elected = []
+    state.teller_epoch += 1000
+    return state
+
+
+# Vector operations
+
+
+def op_acts(inputs: VectorInput) -> VectorOutput:
+    """Apply one block to the given state. Return the changed rows and the state hash."""
+    before = state_from_input(inputs)
+    actions = decode_canonical(unhex(inputs["acts"]), 16384)
+    array_of(0, 64, lambda value: require(type(value) is dict, "wrong_shape"))(actions)
+    after = execute_block(before, before, inputs["at"][0], inputs["at"][1], actions)
+    old, new = before.rows(), after.rows()
+    changed = {key: new.get(key) for key in old.keys() | new.keys() if old.get(key) != new.get(key)}
+    rows = [[key.hex(), None if value is None else value.hex()] for key, value in sorted(changed.items())]
+    return {"changed": rows, "state": after.hash().hex()}
+
+
+def op_runs(inputs: VectorInput) -> VectorOutput:
+    state, _ = parse_genesis(unhex(inputs["bundle"]), unhex(inputs["coop"]))
+    state.add_identities([unhex(item) for item in inputs["identities"]])
+    for data in inputs["runs"]:
+        state = apply_certificate(state, unhex(data))
+    return {
+        "slot": state.slot,
+        "page": state.block_id.hex(),
+        "teller_epoch": state.teller_epoch,
+        "tellers": [item.hex() for item in state.tellers()],
+        "state": state.hash().hex(),
+    }
+
+
+def op_page_now(inputs: VectorInput) -> VectorOutput:
+    require(parse_statement(unhex(inputs["page"]), "page")["time_ms"] <= inputs["now_ms"] + 300000, "wrong_time")
+    return {}

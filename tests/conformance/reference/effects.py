@@ -1,0 +1,187 @@
+"""Reference for the effects of passed proposals (protocol/spec/voting.md)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.conformance.reference.encoding import (
+    RejectionError,
+    Validator,
+    array_of,
+    binary,
+    check_fields,
+    integer,
+    one_of,
+    require,
+    text_field,
+)
+from tests.conformance.reference.identity import KEY, MEMBER, parse_identity_statement, parse_statement
+from tests.conformance.reference.state import (
+    CHOICE_PARAMETERS,
+    DAY,
+    DEFAULT_RULES,
+    NUMERIC_PARAMETERS,
+    RULE,
+    ReferenceState,
+    check_policy_value,
+)
+
+SIGNED, MOTION = binary(65, 16448), ("yes_no",)
+OFFICE = {"office": text_field(1, 120)}
+# effect kind -> (fields, decision class, allowed methods; empty means any)
+EFFECTS: dict[str, tuple[dict[str, Validator], str, tuple[str, ...]]] = {
+    "resolve": ({}, "ordinary", ()),
+    "set": ({"name": text_field(1, 64), "value": check_policy_value}, "", MOTION),
+    "number": ({"name": text_field(1, 64)}, "", ("number",)),
+    "rule": ({"decision": one_of(*DEFAULT_RULES), "rule": RULE}, "charter", MOTION),
+    "elect": (
+        {**OFFICE, "candidates": array_of(1, 32, MEMBER), "term_ms": integer(1000, 3660 * DAY)},
+        "election",
+        ("ranked", "approval", "score", "star"),
+    ),
+    "recall": ({**OFFICE, "member": MEMBER}, "recall", MOTION),
+    "spend": (
+        {"amount_minor": integer(1, 10**15), "currency": text_field(3, 3), "to": text_field(1, 120)},
+        "spending",
+        MOTION,
+    ),
+    "admit": ({"application": SIGNED}, "admission", MOTION),
+    "suspend": ({"member": MEMBER, "for_ms": integer(1, 180 * DAY)}, "suspension", MOTION),
+    "expel": ({"member": MEMBER}, "expulsion", MOTION),
+    "appeal": ({"poll": KEY}, "appeal", MOTION),
+    "reinstate": ({"member": MEMBER}, "admission", MOTION),
+    "rekey": ({"member": MEMBER, "statement": SIGNED}, "admission", MOTION),
+}
+
+
+def get_proposal(poll: dict[str, Any]) -> dict[str, Any]:
+    return parse_statement(poll["proposal"], "proposal")
+
+
+def pending_expulsions(state: ReferenceState) -> set[bytes]:
+    """Return the members whose expulsion has passed but is not yet in effect."""
+    passed = [get_proposal(poll)["effect"] for poll in state.polls.values() if poll["enact"] is not None]
+    return {effect["member"] for effect in passed if effect["what"] == "expel"}
+
+
+def has_appeal(state: ReferenceState, poll_id: bytes) -> bool:
+    effects = [get_proposal(poll)["effect"] for poll in state.polls.values()]
+    return any(effect["what"] == "appeal" and effect["poll"] == poll_id for effect in effects)
+
+
+def check_effect(state: ReferenceState, proposal: dict[str, Any]) -> str:
+    """Reject an effect that cannot be applied in this state. Return its decision class."""
+    effect = proposal["effect"]
+    kind = effect["what"]
+    require(kind in EFFECTS, "unknown_effect")
+    fields, decision, methods = EFFECTS[kind]
+    check_fields(effect, {"what": text_field(1, 32), **fields})
+    require(not methods or proposal["method"] in methods, "wrong_method")
+    member = effect.get("member", b"")
+    match kind:
+        case "set" | "number":
+            name = effect["name"]
+            if kind == "number":
+                state.allowed_range(name)
+            elif name in NUMERIC_PARAMETERS:
+                low, high = state.allowed_range(name)
+                require(type(effect["value"]) is int and low <= effect["value"] <= high, "out_of_range")
+            elif name in CHOICE_PARAMETERS:
+                require(effect["value"] in CHOICE_PARAMETERS[name], "out_of_range")
+            require(name in state.policy or len(state.policy) < 256, "out_of_range")
+            decision = NUMERIC_PARAMETERS[name][4] if name in NUMERIC_PARAMETERS else "charter"
+        case "elect":
+            candidates = effect["candidates"]
+            require(len(candidates) == len(proposal["options"]) == len(set(candidates)), "out_of_range")
+            require(any(map(state.is_active, candidates)), "not_member")
+        case "recall":
+            holders = state.elected if effect["office"] == "tellers" else state.offices.get(effect["office"], {})
+            require(member in holders, "bad_act")
+        case "admit":
+            state.check_application(effect["application"])
+        case "suspend" | "expel":
+            require(state.is_member(member), "not_member")
+            require(state.active() != [member], "bad_act")
+        case "appeal":
+            require(effect["poll"] in state.polls, "bad_act")
+            poll = state.polls[effect["poll"]]
+            appealed_effect = get_proposal(poll)["effect"]
+            require(appealed_effect["what"] == "expel" and poll["enact"] is not None, "bad_act")
+            require(appealed_effect["member"] == proposal["member"], "not_entitled")
+            others = {poll_id: other_poll for poll_id, other_poll in state.polls.items() if poll_id != proposal["id"]}
+            other_state = state.copy()
+            other_state.polls = others
+            require(not has_appeal(other_state, effect["poll"]), "bad_act")
+        case "reinstate":
+            require(member in state.members and member not in pending_expulsions(state), "bad_act")
+            member_row = state.members[member]
+            require(
+                member_row["suspended_ms"] > 0 or member_row["status"] in ("associate", "left", "expelled"), "bad_act"
+            )
+        case "rekey":
+            require(state.is_member(member), "not_member")
+            new_identity, member_row = parse_identity_statement(effect["statement"]), state.members[member]
+            require(
+                new_identity["prev"] == member_row["identity"] and new_identity["epoch"] > member_row["epoch"],
+                "not_successor",
+            )
+    return decision
+
+
+def enact_poll(state: ReferenceState, poll_id: bytes) -> None:
+    """Apply a passed poll that is due, or end it as `void` if its effect is no longer possible."""
+    poll = state.polls[poll_id]
+    proposal = get_proposal(poll)
+    try:
+        check_effect(state, proposal)
+        apply_effect(state, proposal, poll["chosen"])
+    except RejectionError:
+        state.close_poll(poll_id, "void")
+        return
+    state.close_poll(poll_id, "carried")
+
+
+def apply_effect(state: ReferenceState, proposal: dict[str, Any], chosen: list[int]) -> None:
+    effect, now = proposal["effect"], state.time_ms
+    member_row = state.members.get(effect.get("member", b""), {})
+    match effect["what"]:
+        case "set":
+            state.policy[effect["name"]] = [effect["value"], state.slot, now]
+        case "number":
+            low, high = state.allowed_range(effect["name"])
+            state.policy[effect["name"]] = [min(max(chosen[0], low), high), state.slot, now]
+        case "rule":
+            state.charter[effect["decision"]] = effect["rule"]
+        case "elect":
+            elected = [effect["candidates"][candidate] for candidate in chosen]
+            if effect["office"] == "tellers":
+                state.elected, state.elected_until = elected, now + effect["term_ms"]
+            else:
+                holders = state.offices.setdefault(effect["office"], {})
+                holders.update(
+                    {candidate: now + effect["term_ms"] for candidate in elected if state.is_active(candidate)}
+                )
+        case "recall" if effect["office"] == "tellers":
+            state.elected = [candidate for candidate in state.elected if candidate != effect["member"]]
+        case "recall":
+            del state.offices[effect["office"]][effect["member"]]
+        case "admit":
+            state.admit(state.check_application(effect["application"]), proposal["member"])
+        case "suspend":
+            member_row["suspended_ms"] = max(member_row["suspended_ms"], now + effect["for_ms"])
+        case "expel":
+            member_row.update(status="expelled", suspended_ms=0, since_slot=state.slot)
+        case "appeal":
+            member = proposal["member"]
+            require(state.is_member(member), "not_member")
+            state.close_poll(effect["poll"], "void")
+            if member not in pending_expulsions(state):
+                state.members[member]["suspended_ms"] = 0
+        case "reinstate" if member_row["suspended_ms"]:
+            member_row["suspended_ms"] = 0
+        case "reinstate":
+            member_row.update(
+                status="newcomer", sponsor=proposal["member"], since_slot=state.slot, since_ms=now, absent_ms=0
+            )
+        case "rekey":
+            state.record_identity(effect["member"], [effect["statement"]])

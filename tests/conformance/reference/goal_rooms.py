@@ -1,0 +1,636 @@
+"""Reference for goal room entries, their causal order and the room state (protocol/spec/goal-rooms.md)."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from tests.conformance.reference.catalog import UPPER, check_alphabet
+from tests.conformance.reference.encoding import (
+    RejectionError,
+    Validator,
+    VectorInput,
+    VectorOutput,
+    array_of,
+    binary,
+    boolean,
+    check_fields,
+    check_map,
+    check_version,
+    decode_canonical,
+    format_diagnostic,
+    integer,
+    nil_or,
+    one_of,
+    require,
+    sha256,
+    split_signed,
+    text_field,
+    tuple_of,
+    unhex,
+)
+from tests.conformance.reference.identity import ResolvedIdentity, parse_identity_statement
+from tests.conformance.reference.state import parse_genesis
+from tests.conformance.reference.state_proofs import op_extract
+
+Room = dict[str, Any]
+PARTY, HASH, KEY, MS = binary(21), binary(32), binary(8), integer(0, 2**53)
+AMOUNT, EPOCH, RESULT = integer(0, 10**15), integer(0, 2**48), one_of("reached", "partly", "not_reached")
+LINE, NAME, REASON = text_field(1, 500), text_field(1, 120), text_field(0, 2000, multiline=True)
+TEXT, NONEMPTY_TEXT, NONEMPTY_REASON = (
+    text_field(0, 8000, multiline=True),
+    text_field(1, 8000, multiline=True),
+    text_field(1, 2000, multiline=True),
+)
+ENTRY: dict[str, Validator] = {
+    "v": integer(1, 1),
+    "room": nil_or(binary(16)),
+    "author": PARTY,
+    "epoch": EPOCH,
+    "after": array_of(0, 64, HASH),
+    "at_ms": MS,
+    "talk": boolean,
+    "words": HASH,
+}
+
+
+def check_currency(value: Any) -> None:
+    check_alphabet(value, UPPER, 3, 3)
+
+
+def check_decimal(value: Any) -> None:
+    require(type(value) is str, "wrong_shape")
+    require(0 < len(value) <= 17, "out_of_range")
+    parsed = re.fullmatch(r"-?([0-9]+)(?:\.([0-9]+))?", value)
+    require(parsed is not None and len("".join(parsed.groups(""))) <= 15, "wrong_shape")
+
+
+def check_measures(value: Any) -> None:
+    optional = {"unit": text_field(1, 40), "from": check_decimal, "by_ms": MS, "how": LINE}
+    array_of(0, 32, lambda measure: check_fields(measure, {"name": NAME, "to": check_decimal}, optional))(value)
+    names = [measure["name"] for measure in value]
+    require(sorted(set(names)) == sorted(names), "out_of_range")
+
+
+def check_terms(value: Any) -> None:
+    optional = {"problem": TEXT, "constraints": TEXT, "budget_minor": AMOUNT, "currency": check_currency}
+    check_fields(value, {"goal": NONEMPTY_TEXT, "measures": check_measures}, optional)
+    require(len({"budget_minor", "currency"} & set(value)) != 1, "wrong_shape")
+
+
+CHANGE_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
+    "begin": ({"title": LINE, "name": NAME}, {"wanted": text_field(1, 96)}),
+    "invite": (
+        {"who": PARTY, "name": NAME, "role": one_of("seller", "expert", "partner"), "past": one_of("all", "no_talk")},
+        {},
+    ),
+    "remove": ({"who": PARTY, "why": REASON}, {}),
+    "leave": ({"why": REASON}, {}),
+    "say": ({"text": NONEMPTY_TEXT}, {"about": KEY}),
+    "put": ({"what": text_field(1, 32), "key": KEY}, {"set": check_map, "add": check_map, "drop": check_map}),
+    "propose": ({"terms": check_terms}, {"why": REASON}),
+    "agree": ({"proposal": HASH}, {}),
+    "decline": ({"proposal": HASH, "why": NONEMPTY_REASON}, {}),
+    "close": ({"result": RESULT, "why": NONEMPTY_REASON}, {}),
+    "go_on": ({"title": LINE}, {}),
+    "vouch": ({"who": PARTY, "reference": binary(65, 8256)}, {}),
+    "new_key": ({}, {}),
+}
+ASSIGNEE, DUE = nil_or(PARTY), nil_or(MS)
+ITEM_SCHEMAS: dict[str, dict[str, Validator]] = {
+    "scenario": {"name": NAME, "text": TEXT, "chosen": boolean, "why": REASON},
+    "task": {
+        "title": LINE,
+        "text": TEXT,
+        "needs": TEXT,
+        "who": ASSIGNEE,
+        "due_ms": DUE,
+        "state": one_of("open", "doing", "done", "dropped"),
+        "milestone": boolean,
+    },
+    "promise": {"text": NONEMPTY_TEXT, "who": ASSIGNEE, "due_ms": DUE, "taken": one_of("yes", "no"), "why": REASON},
+    "reading": {"value": check_decimal, "measure": NAME, "on_ms": MS, "text": TEXT},
+    "issue": {"text": NONEMPTY_TEXT, "who": ASSIGNEE, "due_ms": DUE, "state": one_of("open", "solved"), "answer": TEXT},
+    "order": {
+        "title": LINE,
+        "member": binary(20),
+        "number": text_field(0, 64),
+        "thread": binary(16),
+        "status": text_field(1, 32),
+        "total_minor": AMOUNT,
+        "currency": check_currency,
+        "task": nil_or(KEY),
+    },
+    "hours": {"minutes": integer(1, 44640), "who": PARTY, "on_ms": MS, "text": TEXT},
+    "offer": {"text": NONEMPTY_TEXT, "price": text_field(0, 100), "until_ms": DUE},
+    "renewal": {
+        "title": LINE,
+        "text": TEXT,
+        "who": ASSIGNEE,
+        "ends_ms": MS,
+        "days": integer(0, 366),
+        "answer": one_of("renew", "next", "end"),
+        "for_ms": MS,
+        "why": REASON,
+    },
+}
+"""Fields of each item kind. The first field is required when the item is created."""
+ITEM_LISTS: dict[str, dict[str, Validator]] = {
+    "task": {"after": KEY, "evidence": LINE},
+    "offer": {"goods": tuple_of(binary(20), text_field(1, 64))},
+}
+
+
+def check_put(change: dict[str, Any]) -> None:
+    require(change["what"] in ITEM_SCHEMAS, "unknown_step")
+    fields = {**ITEM_SCHEMAS[change["what"]], "gone": boolean}
+    require(len(change.get("set", {})) <= 64, "out_of_range")
+    for name, value in change.get("set", {}).items():
+        if name.startswith("= ") and change["what"] == "scenario":
+            NAME(name[2:])
+            text_field(0, 300)(value)
+        else:
+            require(name in fields, "wrong_shape")
+            fields[name](value)
+    for name, values in [*change.get("add", {}).items(), *change.get("drop", {}).items()]:
+        lists = ITEM_LISTS.get(change["what"], {})
+        require(name in lists, "wrong_shape")
+        array_of(1, 64, lists[name])(values)
+
+
+def check_change(change: dict[str, Any]) -> None:
+    require(type(change.get("do")) is str, "wrong_shape")
+    require(change["do"] in CHANGE_SCHEMAS, "unknown_step")
+    required, optional = CHANGE_SCHEMAS[change["do"]]
+    check_fields({name: value for name, value in change.items() if name != "do"}, required, optional)
+    if change["do"] == "put":
+        check_put(change)
+
+
+# Entries and causal order
+
+
+def parse_entry(data: bytes) -> dict[str, Any]:
+    _, body = split_signed(data, 4096)
+    value = decode_canonical(body, 4096)
+    check_version(value)
+    check_fields(value, ENTRY)
+    require(value["after"] == sorted(set(value["after"])), "not_canonical")
+    require((value["room"] is None) == (value["after"] == []), "wrong_shape")
+    return {**value, "id": sha256(body), "room": value["room"] or sha256(body)[:16]}
+
+
+def parse_changes(room_entry: dict[str, Any], payload: bytes) -> list[dict[str, Any]]:
+    require(sha256(payload) == room_entry["words"], "proof_mismatch")
+    require(len(payload) <= 65536, "too_large")
+    value: list[dict[str, Any]] = decode_canonical(payload[16:], 65536)
+    array_of(1, 64, check_map)(value)
+    require(not room_entry["talk"] or all(change.get("do") == "say" for change in value), "wrong_shape")
+    return value
+
+
+def sort_causally(entries: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Sort entries, adding each one's depth and ancestors. Entries with missing parents are omitted."""
+    placed: dict[bytes, dict[str, Any]] = {}
+    while True:
+        ready = [
+            room_entry
+            for room_entry in entries
+            if room_entry["id"] not in placed and set(room_entry["after"]) <= set(placed)
+        ]
+        if not ready:
+            return sorted(placed.values(), key=lambda room_entry: (room_entry["depth"], room_entry["id"]))
+        for room_entry in ready:
+            parents = [placed[other] for other in room_entry["after"]]
+            depth = 1 + max(other["depth"] for other in parents) if parents else 0
+            placed[room_entry["id"]] = {
+                **room_entry,
+                "depth": depth,
+                "seen": {room_entry["id"]}.union(*(other["seen"] for other in parents)),
+            }
+
+
+# Reducer
+
+
+class RoomReducer:
+    """Computes a room's state from its entries. The `do_<change>` handlers are looked up by name."""
+
+    def __init__(self, entries: list[dict[str, Any]], payloads: dict[bytes, bytes]) -> None:
+        self.entries = sort_causally(entries)
+        self.buyer = self.entries[0]["author"]
+        self.ancestors = {room_entry["id"]: room_entry["seen"] for room_entry in self.entries}
+        self.title = ""
+        self.participants: dict[bytes, dict[str, Any]] = {}
+        self.items: dict[bytes, dict[str, Any]] = {}
+        self.proposals: dict[bytes, dict[str, Any]] = {}
+        self.dependency_counts: dict[bytes, int] = {}
+        self.terms: bytes | None = None
+        self.closed: dict[str, Any] | None = None
+        self.goals: list[str] = []
+        self.comments: list[str] = []
+        self.testimonials: list[list[str]] = []
+        self.history: list[list[str | None]] = []
+        decoded: dict[bytes, Any] = {}
+        for room_entry in self.entries:
+            try:
+                decoded[room_entry["id"]] = (
+                    parse_changes(room_entry, payloads[room_entry["id"]]) if room_entry["id"] in payloads else None
+                )
+            except RejectionError as error:
+                decoded[room_entry["id"]] = error
+        self.new_keys = [
+            room_entry
+            for room_entry in self.entries
+            if key_number(room_entry) and self.announces_new_key(room_entry, decoded[room_entry["id"]])
+        ]
+        self.departures = [
+            (room_entry["id"], party)
+            for room_entry in self.entries
+            if not self.get_key_rejection(room_entry)
+            for party in self.departing_parties(room_entry, decoded[room_entry["id"]])
+        ]
+        for room_entry in self.entries:
+            self.current = room_entry
+            self.history.append(self.apply_entry(decoded[room_entry["id"]]))
+
+    def announces_new_key(self, room_entry: dict[str, Any], decoded: Any) -> bool:
+        matches = [change for change in decoded if change == {"do": "new_key"}] if type(decoded) is list else []
+        return bool(matches)
+
+    def uses_superseded_key(self, room_entry: dict[str, Any]) -> bool:
+        later = [
+            new
+            for new in self.new_keys
+            if new["author"][:20] == room_entry["author"][:20]
+            and key_number(new) > key_number(room_entry)
+            and not self.uses_superseded_key(new)
+        ]
+        acknowledged = {key_number(new) for new in later if room_entry["id"] in new["seen"]}
+        return any(key_number(new) not in acknowledged for new in later)
+
+    def get_key_rejection(self, room_entry: dict[str, Any]) -> str:
+        member = room_entry["author"][:20]
+        earlier = [
+            other for other in self.entries if other["id"] in room_entry["seen"] and other["author"][:20] == member
+        ]
+        is_old = any(key_number(other) > key_number(room_entry) for other in earlier)
+        return "superseded" if is_old or self.uses_superseded_key(room_entry) else ""
+
+    def departing_parties(self, room_entry: dict[str, Any], decoded: Any) -> list[bytes]:
+        parties = []
+        for change in decoded if type(decoded) is list else []:
+            try:
+                check_change(change)
+            except RejectionError:
+                continue
+            if change["do"] == "leave":
+                parties.append(room_entry["author"])
+            elif change["do"] == "remove" and room_entry["author"] == self.buyer:
+                parties.append(change["who"])
+        return [party for party in parties if party != self.buyer]
+
+    def apply_entry(self, decoded: Any) -> list[str | None]:
+        """Apply the current entry. Return the rejection reason, or None, of each change."""
+        try:
+            key_rejection = self.get_key_rejection(self.current)
+            require(not key_rejection, key_rejection)
+            if isinstance(decoded, RejectionError):
+                raise decoded
+            self.check_author()
+        except RejectionError as error:
+            return [error.reason]
+        reasons: list[str | None] = []
+        for change in decoded or []:
+            try:
+                check_change(change)
+                getattr(self, f"do_{change['do']}")(change)
+                reasons.append(None)
+            except RejectionError as error:
+                reasons.append(error.reason)
+            self.adopt_signed_proposals()
+        return reasons
+
+    def check_author(self) -> None:
+        room_entry = self.current
+        if not room_entry["after"]:
+            return
+        participant = self.participants.get(room_entry["author"])
+        require(participant is not None and participant["came"] in room_entry["seen"], "not_a_party")
+        assert participant is not None
+        require(participant["went"] is None or participant["went"] not in room_entry["seen"], "not_a_party")
+        for departure_id, party in self.departures:
+            if party == room_entry["author"] and departure_id not in self.ancestors[participant["came"]]:
+                require(
+                    departure_id in room_entry["seen"] or room_entry["id"] in self.ancestors[departure_id],
+                    "not_a_party",
+                )
+
+    @property
+    def present(self) -> list[bytes]:
+        return [party for party, participant in self.participants.items() if participant["went"] is None]
+
+    @property
+    def signers(self) -> set[bytes]:
+        return {party for party in self.present if self.participants[party]["role"] in ("buyer", "seller")}
+
+    def require_buyer(self) -> None:
+        require(self.current["author"] == self.buyer, "not_entitled")
+
+    def require_open(self) -> None:
+        require(self.closed is None or self.closed["id"] not in self.current["seen"], "wrong_turn")
+
+    def adopt_signed_proposals(self) -> None:
+        for proposal_id, proposal in self.proposals.items():
+            if not proposal["holds"] and self.signers and self.signers <= proposal["signed"]:
+                proposal["holds"], self.terms = True, proposal_id
+
+    def do_begin(self, change: dict[str, Any]) -> None:
+        require(not self.current["after"] and not self.participants, "wrong_turn")
+        self.title = change["title"]
+        self.add_participant(self.current["author"], change["name"], "buyer", "all")
+
+    def add_participant(self, party: bytes, name: str, role: str, past: str) -> None:
+        self.participants[party] = {"name": name, "role": role, "past": past, "came": self.current["id"], "went": None}
+
+    def do_invite(self, change: dict[str, Any]) -> None:
+        self.require_buyer()
+        require(change["who"] not in self.present, "wrong_turn")
+        require(len(self.present) < 64, "too_much")
+        require(change["who"] in self.participants or len(self.participants) < 500, "too_much")
+        self.add_participant(*(change[name] for name in ("who", "name", "role", "past")))
+
+    def remove_participant(self, party: bytes) -> None:
+        require(party != self.buyer and party in self.present, "wrong_turn")
+        self.participants[party]["went"] = self.current["id"]
+
+    def do_remove(self, change: dict[str, Any]) -> None:
+        self.require_buyer()
+        self.remove_participant(change["who"])
+
+    def do_leave(self, _: dict[str, Any]) -> None:
+        self.remove_participant(self.current["author"])
+
+    def do_say(self, change: dict[str, Any]) -> None:
+        self.comments.append(change["text"])
+
+    def do_propose(self, change: dict[str, Any]) -> None:
+        self.require_open()
+        require(self.current["id"] not in self.proposals, "too_much")
+        self.proposals[self.current["id"]] = {"signed": set(), "holds": False}
+        if self.current["author"] in self.signers:
+            self.sign(self.current["id"])
+
+    def sign(self, proposal: bytes) -> None:
+        for candidate in self.proposals.values():
+            if not candidate["holds"]:
+                candidate["signed"].discard(self.current["author"])
+        self.proposals[proposal]["signed"].add(self.current["author"])
+
+    def find_proposal(self, change: dict[str, Any]) -> bytes:
+        proposal_id: bytes = change["proposal"]
+        require(proposal_id in self.proposals and proposal_id in self.current["seen"], "wrong_quote")
+        return proposal_id
+
+    def do_agree(self, change: dict[str, Any]) -> None:
+        self.require_open()
+        proposal = self.find_proposal(change)
+        require(self.current["author"] in self.signers, "not_entitled")
+        self.sign(proposal)
+
+    def do_decline(self, change: dict[str, Any]) -> None:
+        proposal = self.proposals[self.find_proposal(change)]
+        require(not proposal["holds"], "wrong_turn")
+        proposal["signed"].discard(self.current["author"])
+
+    def do_close(self, change: dict[str, Any]) -> None:
+        self.require_buyer()
+        self.require_open()
+        self.closed = {"id": self.current["id"], "result": change["result"]}
+
+    def do_go_on(self, change: dict[str, Any]) -> None:
+        self.require_buyer()
+        require(self.closed is not None, "wrong_turn")
+        assert self.closed is not None
+        self.goals.append(self.closed["result"])
+        self.closed, self.terms, self.title = None, None, change["title"]
+        for proposal in self.proposals.values():
+            if not proposal["holds"]:
+                proposal["signed"] = set()
+
+    def do_new_key(self, _: dict[str, Any]) -> None:
+        pass
+
+    def do_vouch(self, change: dict[str, Any]) -> None:
+        self.require_buyer()
+        require(change["who"] in self.participants, "not_a_party")
+        self.testimonials.append([change["who"].hex(), sha256(change["reference"]).hex()])
+
+    def do_put(self, change: dict[str, Any]) -> None:
+        if change["what"] != "renewal":
+            self.require_open()
+        kind, key, new = change["what"], change["key"], change.get("set", {})
+        item = self.items.get(key)
+        if item is None:
+            require(next(iter(ITEM_SCHEMAS[kind])) in new, "wrong_shape")
+            authored = [element for element in self.items.values() if element["of"] == self.current["author"][:20]]
+            require(len(authored) < 2000, "too_much")
+            item = {"what": kind, "fields": {}, "lists": {}, "of": self.current["author"][:20]}
+        require(item["what"] == kind, "wrong_shape")
+        if (kind == "scenario" and "chosen" in new) or (kind == "renewal" and {"answer", "for_ms"} & new.keys()):
+            self.require_buyer()
+        if kind == "promise" and "taken" in new:
+            assignee = item["fields"].get("who")
+            require(assignee is not None and assignee["value"] == self.current["author"], "not_entitled")
+        require(len({*item["fields"], *new}) <= 64, "too_much")
+        for name, values in change.get("add", {}).items():
+            existing = [value for value, _ in item["lists"].get(name, [])]
+            require(len({format_diagnostic(value) for value in [*existing, *values]}) <= 64, "too_much")
+            if name == "after":
+                added = {value for value in values if value not in existing}
+                require(self.dependency_counts.get(self.current["author"][:20], 0) + len(added) <= 2000, "too_much")
+            require(name != "after" or not any(self.depends_on(value, key) for value in values), "circular")
+        self.items[key] = item
+        if "after" in change.get("add", {}):
+            existing = [value for value, _ in item["lists"].get("after", [])]
+            author_id = self.current["author"][:20]
+            self.dependency_counts[author_id] = self.dependency_counts.get(author_id, 0) + len(
+                {element for element in change["add"]["after"] if element not in existing}
+            )
+        for name, value in new.items():
+            self.set_field(item["fields"], name, value)
+        for name, values in change.get("drop", {}).items():
+            members = item["lists"].get(name, [])
+            item["lists"][name] = [
+                element for element in members if element[0] not in values or element[1] not in self.current["seen"]
+            ]
+        for name, values in change.get("add", {}).items():
+            item["lists"].setdefault(name, []).extend([value, self.current["id"]] for value in values)
+
+    def depends_on(self, start: bytes, end: bytes) -> bool:
+        """Return whether task *end* is reachable from *start* through dependencies."""
+        reachable = {start}
+        while True:
+            successors = {
+                value
+                for key in reachable
+                if key in self.items
+                for value, _ in self.items[key]["lists"].get("after", [])
+            }
+            if successors <= reachable:
+                return end in reachable
+            reachable |= successors
+
+    def set_field(self, fields: dict[str, Any], name: str, value: Any) -> None:
+        before = fields.get(name)
+        candidates = [] if before is None else [*before["rivals"], [before["value"], before["by"]]]
+        conflicts = [
+            candidate for candidate in candidates if candidate[0] != value and candidate[1] not in self.current["seen"]
+        ][-8:]
+        fields[name] = {"value": value, "by": self.current["id"], "rivals": conflicts}
+
+    # Visibility
+
+    def visibility(self, member: bytes) -> str:
+        """Return one digit per entry: 0 (hidden), 1 (without payload) or 2 (complete)."""
+        return "".join(str(self.entry_visibility(member, room_entry)) for room_entry in self.entries)
+
+    def entry_visibility(self, member: bytes, room_entry: dict[str, Any]) -> int:
+        level = 2 if room_entry["author"][:20] == member else 0
+        for party, participant in self.participants.items():
+            if party[:20] == member and (
+                participant["went"] is None or room_entry["id"] in self.ancestors[participant["went"]]
+            ):
+                is_withheld = (
+                    room_entry["talk"]
+                    and participant["past"] == "no_talk"
+                    and participant["came"] not in room_entry["seen"]
+                )
+                level = max(level, 1 if is_withheld else 2)
+        return level
+
+    # Vector output
+
+    def item_to_json(self, key: bytes, item: dict[str, Any]) -> VectorOutput:
+        fields = item["fields"]
+        result: VectorOutput = {
+            "key": key.hex(),
+            "what": item["what"],
+            "fields": {name: format_diagnostic(register["value"]) for name, register in sorted(fields.items())},
+            "rivals": {
+                name: [format_diagnostic(value) for value, _ in register["rivals"]]
+                for name, register in sorted(fields.items())
+                if register["rivals"]
+            },
+            "lists": {
+                name: sorted({format_diagnostic(value) for value, _ in values})
+                for name, values in sorted(item["lists"].items())
+                if values
+            },
+        }
+        if item["what"] == "promise":
+            request_entries = [fields[name]["by"] for name in ("text", "who", "due_ms") if name in fields]
+            result["answered"] = "taken" in fields and set(request_entries) <= self.ancestors[fields["taken"]["by"]]
+        return result
+
+    def to_json(self) -> VectorOutput:
+        return {
+            "order": [element["id"].hex()[:8] for element in self.entries],
+            "history": self.history,
+            "title": self.title,
+            "people": [
+                [party.hex(), element["name"], element["role"], element["went"] is None]
+                for party, element in self.participants.items()
+            ],
+            "things": [self.item_to_json(key, element) for key, element in self.items.items()],
+            "signed": [
+                [name.hex()[:8], sorted(party.hex() for party in element["signed"]), element["holds"]]
+                for name, element in self.proposals.items()
+            ],
+            "terms": self.terms and self.terms.hex()[:8],
+            "result": self.closed and self.closed["result"],
+            "before": self.goals,
+            "talk": self.comments,
+            "references": sorted(self.testimonials),
+            "reads": {
+                member.hex(): self.visibility(member) for member in sorted({party[:20] for party in self.participants})
+            },
+        }
+
+
+def key_number(room_entry: dict[str, Any]) -> int:
+    return int(room_entry["epoch"]) // 1_000_000
+
+
+def op_room_entry(inputs: VectorInput) -> VectorOutput:
+    data = unhex(inputs["data"])
+    room_entry = parse_entry(data)
+    identity = ResolvedIdentity(
+        [parse_identity_statement(unhex(encoded)) for encoded in inputs["log"]], room_entry["author"][:20]
+    )
+    identity.verify("room", unhex(inputs["coop"]), room_entry["epoch"], data)
+    require(key_number(room_entry) <= key_number(identity.log[-1]), "epoch_not_fenced")
+    return {"id": room_entry["id"].hex(), "room": room_entry["room"].hex()}
+
+
+def op_room(inputs: VectorInput) -> VectorOutput:
+    entries = [parse_entry(unhex(data)) for data, _ in inputs["entries"]]
+    payloads = {
+        room_entry["id"]: unhex(text)
+        for room_entry, (_, text) in zip(entries, inputs["entries"], strict=True)
+        if text is not None
+    }
+    reducer = RoomReducer(entries, payloads)
+    last = next(
+        (
+            reducer.history[reducer.entries.index(room_entry)]
+            for room_entry in reducer.entries
+            if room_entry["id"] == entries[-1]["id"]
+        ),
+        [],
+    )
+    for reason in last:
+        require(reason is None, str(reason))
+    return reducer.to_json()
+
+
+# Testimonials
+
+TESTIMONIAL: dict[str, Validator] = {
+    "v": integer(1, 1),
+    "buyer": PARTY,
+    "epoch": EPOCH,
+    "about": binary(20),
+    "goal": LINE,
+    "result": RESULT,
+    "text": REASON,
+    "measures": array_of(
+        0, 32, tuple_of(NAME, text_field(0, 40), nil_or(check_decimal), check_decimal, nil_or(check_decimal))
+    ),
+    "minutes": integer(0, 2**31),
+    "at_ms": MS,
+}
+
+
+def op_reference(inputs: VectorInput) -> VectorOutput:
+    value = decode_canonical(unhex(inputs["data"]), 2**21)
+    tuple_of(binary(65, 8256), binary(1, 2**21))(value)
+    data, state_proof = value
+    _, body = split_signed(data, 8192)
+    testimonial = decode_canonical(body, 8192)
+    check_version(testimonial)
+    check_fields(testimonial, TESTIMONIAL)
+    require(testimonial["buyer"][:20] != testimonial["about"], "not_a_party")
+    proved_rows = dict(op_extract({"data": state_proof.hex(), "coop": inputs["coop"]})["lines"])
+    _, bundle, log, steps = decode_canonical(state_proof, 2**21)
+    state, _ = parse_genesis(bundle, unhex(inputs["coop"]))
+    state.add_identities(log)
+    member = testimonial["buyer"][:20]
+    row_key = (b"member/" + member).hex()
+    require(row_key in proved_rows or not steps, "proof_mismatch")
+    require(proved_rows.get(row_key) is not None, "unknown_author")
+    recorded, identity_log = decode_canonical(bytes.fromhex(proved_rows[row_key]), 2**21)[3], state.logs.get(member, {})
+    require(recorded in identity_log, "unknown_author")
+    identity = ResolvedIdentity(list(identity_log.values()), member, recorded)
+    identity.verify("reference", unhex(inputs["coop"]), testimonial["epoch"], data)
+    return {"id": sha256(body).hex(), "result": testimonial["result"]}

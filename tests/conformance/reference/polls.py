@@ -1,0 +1,225 @@
+"""Reference for opening polls, validating ballots and applying counts (protocol/spec/voting.md)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.conformance.reference.effects import check_effect, get_proposal
+from tests.conformance.reference.encoding import (
+    RejectionError,
+    Validator,
+    VectorInput,
+    VectorOutput,
+    array_of,
+    binary,
+    boolean,
+    check_fields,
+    integer,
+    require,
+    sha256,
+    text_field,
+    tuple_of,
+    unhex,
+)
+from tests.conformance.reference.encoding import one_of as word_of
+from tests.conformance.reference.identity import KEY, MEMBER, parse_statement
+from tests.conformance.reference.state import DAY, POLL_FIELDS, ReferenceState, state_from_input
+from tests.conformance.reference.tally import check_question, is_valid_choice, tally_choices
+
+NUMBER, NUMBERS = integer(0, 2**53), array_of(0, 128, integer(-(2**53), 2**53))
+COUNT_ACTION: dict[str, Validator] = {
+    "act": word_of("count"),
+    "poll": KEY,
+    "moment": integer(0, 15),
+    "lists": array_of(1, 13, tuple_of(MEMBER, KEY)),
+    "ballots": KEY,
+    "voted": binary(0, 16448),
+    "result": tuple_of(
+        NUMBER,
+        NUMBER,
+        boolean,
+        array_of(0, 32, integer(-(2**53), 2**53)),
+        array_of(0, 128, tuple_of(text_field(0, 32), NUMBERS, NUMBERS, NUMBERS)),
+    ),
+}
+
+
+def open_poll(state: ReferenceState, data: bytes, seconds: list[bytes]) -> None:
+    proposal = parse_statement(data, "proposal")
+    state.verify(proposal)
+    author, is_appeal = proposal["member"], proposal["effect"]["what"] == "appeal"
+    require(len(data) - 64 <= 12288, "too_large")
+    require(proposal["id"] not in state.polls and proposal["id"] not in state.outcomes, "bad_act")
+    if not is_appeal:
+        require(state.is_active(author), "not_entitled")
+        authors_polls = [item for item in state.polls.values() if parse_statement(item["proposal"])["member"] == author]
+        require(len(state.polls) < 256 and len(authors_polls) < 16, "bad_act")
+    decision = check_effect(state, proposal)
+    rule = state.charter[decision]
+    opens = state.time_ms + rule[0]
+    bounds = [0, 0]
+    if proposal["method"] == "number":
+        bounds = [-(2**53), 2**53]
+        if proposal["effect"]["what"] == "number":
+            bounds = list(state.allowed_range(proposal["effect"]["name"]))
+    options = range(len(proposal["options"]))
+    lots = sorted(options, key=lambda option: sha256(state.block_id + option.to_bytes(4, "big")))
+    values = [
+        *(data, decision, rule, state.slot, opens, opens + min(90 * DAY, max(rule[1], proposal["window_ms"]))),
+        *(state.get_number("late_ms"), b"".join(state.active()), lots, bounds, 0, None, False, False, None, []),
+    ]
+    poll = dict(zip(POLL_FIELDS, values, strict=True))
+    check_question(get_question(poll))
+    for second in (parse_statement(item, "second") for item in seconds):
+        require(second["proposal"] == proposal["id"], "bad_act")
+        require(state.is_active(second["member"]) and second["member"] != author, "not_entitled")
+        state.verify(second)
+    needed = 0 if is_appeal else min(state.get_number("seconders"), len(state.active()) - 1)
+    require(len({parse_statement(item)["member"] for item in seconds}) >= needed, "bad_act")
+    state.polls[proposal["id"]] = poll
+
+
+def get_question(poll: dict[str, Any]) -> dict[str, Any]:
+    proposal = parse_statement(poll["proposal"])
+    return {
+        "method": proposal["method"],
+        "options": len(proposal["options"]),
+        "seats": proposal["seats"],
+        "lots": poll["lots"],
+        "threshold_bp": poll["rule"][3],
+        "low": poll["bounds"][0],
+        "high": poll["bounds"][1],
+    }
+
+
+def get_voters(poll: dict[str, Any]) -> list[bytes]:
+    return [poll["voters"][offset : offset + 20] for offset in range(0, len(poll["voters"]), 20)]
+
+
+def get_quorum(poll: dict[str, Any]) -> int:
+    quotient, remainder = divmod(len(get_voters(poll)) * poll["rule"][2], 10000)
+    return int(max(1, quotient + (remainder > 0)))
+
+
+def check_ballot(state: ReferenceState, ballot: dict[str, Any]) -> dict[str, Any]:
+    """Validate a ballot and return its poll."""
+    poll = state.polls.get(ballot["proposal"])
+    require(ballot["proposal"] not in state.outcomes and (poll is None or poll["enact"] is None), "poll_closed")
+    require(poll is not None, "unknown_proposal")
+    assert poll is not None
+    require(ballot["member"] in get_voters(poll), "not_entitled")
+    require(is_valid_choice(get_question(poll), ballot["choice"]), "wrong_choice")
+    require(ballot["epoch"] >= state.members[ballot["member"]]["epoch"], "epoch_not_fenced")
+    return poll
+
+
+def is_early_count(poll: dict[str, Any]) -> bool:
+    """Return whether the next count is the preliminary one before closing."""
+    open_for = poll["closes"] - poll["opens"]
+    return poll["moment"] == 0 and 0 < poll["late"] < open_for and not parse_statement(poll["proposal"])["hidden"]
+
+
+def count_poll(state: ReferenceState, action: dict[str, Any]) -> None:
+    check_fields(action, COUNT_ACTION)
+    poll = state.polls.get(action["poll"])
+    require(poll is not None and poll["enact"] is None and poll["moment"] == action["moment"], "bad_act")
+    assert poll is not None
+    now, early = state.time_ms, is_early_count(poll)
+    require(now >= poll["closes"] - (poll["late"] if early else 0), "bad_act")
+    voters = get_voters(poll)
+    bits = "".join(f"{byte:08b}" for byte in action["voted"])
+    require(len(action["voted"]) == (len(voters) + 7) // 8 and "1" not in bits[len(voters) :], "wrong_shape")
+    voted = [voter for voter, bit in zip(voters, bits, strict=False) if bit == "1"]
+    check_result(poll, action["result"], len(voted))
+    number, _, has_result, chosen, _ = action["result"]
+    reached = number >= get_quorum(poll)
+    passed = reached and has_result
+    before, poll["lead"] = poll["lead"], [reached, passed, chosen, number]
+    poll["moment"] += 1
+    if early:
+        return
+    has_changed = before is not None and [reached, passed, chosen] != before[:3]
+    if has_changed and reached and not poll["extended"] and not poll["reopened"]:
+        poll.update(extended=True, closes=now + poll["late"])
+        return
+    if not reached and not poll["reopened"]:
+        poll.update(reopened=True, closes=now + poll["closes"] - poll["opens"])
+        return
+    record_absences(state, voters, voted)
+    if not passed:
+        state.close_poll(action["poll"], "rejected" if reached else "no_quorum")
+        return
+    poll.update(enact=now + poll["rule"][4], chosen=chosen)
+    effect = get_proposal(poll)["effect"]
+    if effect["what"] == "expel" and state.is_member(effect["member"]) and state.active() != [effect["member"]]:
+        member_row = state.members[effect["member"]]
+        member_row["suspended_ms"] = max(member_row["suspended_ms"], poll["enact"])
+
+
+def check_result(poll: dict[str, Any], result: list[Any], voted: int) -> None:
+    """Validate a result as far as possible without the ballots."""
+    voters, abstain, passed, chosen, _ = result
+    question = get_question(poll)
+    require(voters == voted, "wrong_count")
+    require(len(set(chosen)) == len(chosen) <= question["seats"], "wrong_count")
+    if question["method"] == "yes_no":
+        require(not chosen, "wrong_count")
+    else:
+        low, high = question["low"], question["high"]
+        if question["method"] != "number":
+            low, high = 0, question["options"] - 1
+        require(all(low <= item <= high for item in chosen) and passed == bool(chosen), "wrong_count")
+    require(abstain < voters or (abstain == voters and not passed), "wrong_count")
+
+
+def record_absences(state: ReferenceState, voters: list[bytes], voted: list[bytes]) -> None:
+    now, limit = state.time_ms, state.get_number("dormant_ms")
+    dormant = []
+    for voter in voters:
+        member_row = state.members[voter]
+        if voter in voted:
+            member_row["absent_ms"] = 0
+            continue
+        member_row["absent_ms"] = member_row["absent_ms"] or now
+        if limit and now - member_row["absent_ms"] >= limit and state.is_active(voter):
+            dormant.append(voter)
+    if set(dormant) != set(state.active()):
+        for voter in dormant:
+            state.members[voter].update(status="dormant", since_slot=state.slot)
+
+
+# Vector operations
+
+
+def op_ballot(inputs: VectorInput) -> VectorOutput:
+    check_ballot(state_from_input(inputs), parse_statement(unhex(inputs["ballot"]), "ballot"))
+    return {}
+
+
+def op_tally(inputs: VectorInput) -> VectorOutput:
+    """Tally a poll. Signatures are assumed to be verified."""
+    state = state_from_input(inputs)
+    poll = state.polls[unhex(inputs["poll"])]
+    latest: dict[bytes, dict[bytes, dict[str, Any]]] = {}
+    for ballot in (parse_statement(unhex(item), "ballot") for item in inputs["ballots"]):
+        try:
+            require(check_ballot(state, ballot) is poll, "unknown_proposal")
+        except RejectionError:
+            continue
+        candidates = latest.setdefault(ballot["member"], {})
+        highest = max((item["order"] for item in candidates.values()), default=(-1, -1))
+        if ballot["order"] > highest:
+            candidates.clear()
+        if ballot["order"] >= highest:
+            candidates[ballot["id"]] = ballot
+    single = [next(iter(candidates.values())) for candidates in latest.values() if len(candidates) == 1]
+    result = tally_choices(get_question(poll), [item["choice"] for item in single])
+    reached = result["voters"] >= get_quorum(poll)
+    return {
+        "count": result,
+        "entitled": len(get_voters(poll)),
+        "quorum": get_quorum(poll),
+        "doubled": len(latest) - len(single),
+        "reached": reached,
+        "carried": reached and result["carried"],
+    }

@@ -1,0 +1,415 @@
+"""Reference for the genesis, the charter and the co-op state's row encoding (protocol/spec/consensus.md)."""
+
+from __future__ import annotations
+
+from copy import deepcopy
+from typing import Any
+
+from tests.conformance.reference.catalog import Pairs, summarize_trie
+from tests.conformance.reference.encoding import (
+    RejectionError,
+    Validator,
+    VectorInput,
+    VectorOutput,
+    array_of,
+    binary,
+    check_fields,
+    check_signature,
+    check_version,
+    decode_canonical,
+    encode_canonical,
+    integer,
+    one_of,
+    require,
+    sha256,
+    signing_input,
+    text_field,
+    tuple_of,
+    unhex,
+)
+from tests.conformance.reference.identity import (
+    MEMBER,
+    MS,
+    ResolvedIdentity,
+    parse_identity_statement,
+    parse_statement,
+    successor_priority,
+)
+
+DAY = 24 * 3600 * 1000
+RULE = tuple_of(
+    integer(0, 90 * DAY), integer(1000, 90 * DAY), integer(0, 10000), integer(5000, 10000), integer(0, 366 * DAY)
+)
+DEFAULT_RULES = {
+    "ordinary": (3, 7, 2500, 5000, 0),
+    "number": (7, 7, 3333, 5000, 7),
+    "spending": (3, 7, 3333, 5000, 3),
+    "admission": (3, 7, 2500, 6667, 0),
+    "suspension": (2, 5, 5000, 6667, 0),
+    "expulsion": (21, 7, 5000, 7500, 30),
+    "appeal": (3, 11, 2500, 5000, 0),
+    "charter": (14, 7, 5000, 7500, 14),
+    "election": (14, 7, 2500, 5000, 0),
+    "recall": (7, 7, 5000, 5000, 0),
+}
+# name -> (default, minimum, maximum, largest change per decision, decision class)
+NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
+    "fee_bp": (0, 0, 2000, 100, "number"),
+    "seconders": (0, 0, 20, 0, "charter"),
+    "attesters": (0, 0, 10, 0, "charter"),
+    "wait_ms": (30 * DAY, 0, 366 * DAY, 0, "charter"),
+    "late_ms": (DAY, 0, 7 * DAY, 0, "charter"),
+    "dormant_ms": (180 * DAY, 0, 3660 * DAY, 0, "charter"),
+    "teller_seats": (7, 4, 13, 0, "charter"),
+    "reconvene_ms": (14 * DAY, 1000, 90 * DAY, 0, "charter"),
+    "settle_ms": (30_000, 0, DAY, 0, "charter"),
+    "rank_title": (60, 0, 100, 0, "number"),
+    "rank_subject": (40, 0, 100, 0, "number"),
+    "rank_label": (30, 0, 100, 0, "number"),
+    "rank_text": (10, 0, 100, 0, "number"),
+    "rank_together": (20, 0, 100, 0, "number"),
+    "rank_brief": (40, 0, 100, 0, "number"),
+    "rank_near": (20, 0, 100, 0, "number"),
+    "rank_criterion": (0, 0, 100, 0, "number"),
+    "rank_fresh": (10, 0, 100, 0, "number"),
+}
+QUOTAS = {
+    "heads_a_minute": (3000, 6, 6, 60000),
+    "statements_a_minute": (600, 60, 6, 60000),
+    "ops_a_minute": (60000, 1000, 1000, 10**8),
+    "bytes_a_minute": (67108864, 1048576, 1048576, 10**12),
+    "records": (5000000, 1000, 1000, 10**9),
+    "bytes": (2147483648, 1048576, 1048576, 10**13),
+}
+for _name, (_active, _applicant, _low, _high) in QUOTAS.items():
+    NUMERIC_PARAMETERS[f"quota_active_{_name}"] = (_active, _low, _high, 0, "number")
+    NUMERIC_PARAMETERS[f"quota_applicant_{_name}"] = (_applicant, _low, _high, 0, "number")
+CHOICE_PARAMETERS = {"admission": ("invitation", "vote"), "delivery_split": ("proportional", "shapley")}
+
+
+def check_policy_value(value: Any) -> None:
+    (text_field(0, 500) if type(value) is str else integer(-(2**53), 2**53))(value)
+
+
+def check_policy(value: Any) -> None:
+    require(type(value) is dict and len(value) <= 64, "wrong_shape")
+    for key, item in value.items():
+        text_field(1, 64)(key)
+        check_policy_value(item)
+
+
+def check_rules(value: Any) -> None:
+    require(type(value) is dict, "wrong_shape")
+    for name, rule in value.items():
+        require(name in DEFAULT_RULES, "out_of_range")
+        RULE(rule)
+
+
+GENESIS: dict[str, Validator] = {
+    "v": integer(1, 1),
+    "kind": one_of("genesis"),
+    "name": text_field(1, 120),
+    "founders": array_of(1, 100, MEMBER),
+    "time_ms": MS,
+    "nonce": binary(16),
+    "charter": check_rules,
+    "policy": check_policy,
+}
+MEMBER_FIELDS = (
+    "status",
+    "key",
+    "epoch",
+    "identity",
+    "sponsor",
+    "since_slot",
+    "since_ms",
+    "absent_ms",
+    "suspended_ms",
+    "fault",
+)
+POLL_FIELDS = (
+    *("proposal", "class", "rule", "slot", "opens", "closes", "late", "voters", "lots", "bounds", "moment", "lead"),
+    *("extended", "reopened", "enact", "chosen"),
+)
+StateRow = dict[str, Any]
+
+
+class ReferenceState:
+    """The co-op state after a block. Holds every row of the specification, plus the block's position."""
+
+    def __init__(self, coop: bytes, time_ms: int = 0) -> None:
+        self.coop = coop
+        self.block_id, self.slot, self.time_ms = coop, 0, time_ms
+        self.teller_epoch = 0
+        self.elected: list[bytes] = []
+        self.elected_until = 0
+        self.members: dict[bytes, StateRow] = {}
+        self.policy: dict[str, list[Any]] = {}
+        self.charter: dict[str, list[int]] = {}
+        self.offices: dict[str, dict[bytes, int]] = {}
+        self.attested: dict[tuple[bytes, str], dict[bytes, int]] = {}
+        self.uses: dict[bytes, int] = {}
+        self.polls: dict[bytes, StateRow] = {}
+        self.outcomes: dict[bytes, list[Any]] = {}
+        self.logs: dict[bytes, dict[bytes, dict[str, Any]]] = {}
+        """Identity statements by member and ID, including those from blocks. Not part of the state hash."""
+
+    is_certified = False
+    """Whether the blocks being validated have a finality certificate."""
+
+    def copy(self) -> ReferenceState:
+        return deepcopy(self)
+
+    # Rows
+
+    def rows(self) -> dict[bytes, bytes]:
+        out: dict[bytes, Any] = {
+            b"tellers": [self.teller_epoch, self.tellers(), self.elected, self.elected_until if self.elected else 0]
+        }
+        out |= {
+            b"member/" + item: [member_row[name] for name in MEMBER_FIELDS] for item, member_row in self.members.items()
+        }
+        out |= {b"policy/" + name.encode(): value for name, value in self.policy.items()}
+        out |= {b"charter/" + name.encode(): rule for name, rule in self.charter.items()}
+        for name, holders in self.offices.items():
+            if holders:
+                out[b"office/" + name.encode()] = [[item, holders[item]] for item in sorted(holders)]
+        for (about, criterion), authors in self.attested.items():
+            if authors:
+                out[b"attested/" + about + criterion.encode()] = [[item, authors[item]] for item in sorted(authors)]
+        out |= {b"invitation/" + item: number for item, number in self.uses.items()}
+        out |= {b"poll/" + item: [poll[name] for name in POLL_FIELDS] for item, poll in self.polls.items()}
+        out |= {b"outcome/" + item: value for item, value in self.outcomes.items()}
+        return {key: encode_canonical(value) for key, value in out.items()}
+
+    def hash(self) -> bytes:
+        pairs: Pairs = list(self.rows().items())
+        return summarize_trie(pairs)[2]
+
+    def read_rows(self, rows: list[list[str]]) -> None:
+        for key, value in ((unhex(key), decode_canonical(unhex(value), 2**30)) for key, value in rows):
+            kind, _, rest = key.partition(b"/")
+            match kind:
+                case b"tellers":
+                    self.teller_epoch, _, self.elected, self.elected_until = value
+                case b"member":
+                    self.members[rest] = dict(zip(MEMBER_FIELDS, value, strict=True))
+                case b"policy":
+                    self.policy[rest.decode()] = value
+                case b"charter":
+                    self.charter[rest.decode()] = value
+                case b"office":
+                    self.offices[rest.decode()] = dict(value)
+                case b"attested":
+                    self.attested[rest[:20], rest[20:].decode()] = dict(value)
+                case b"invitation":
+                    self.uses[rest] = value
+                case b"poll":
+                    self.polls[rest] = dict(zip(POLL_FIELDS, value, strict=True))
+                case b"outcome":
+                    self.outcomes[rest] = value
+
+    # Membership
+
+    def is_member(self, member: bytes) -> bool:
+        statuses = ("active", "newcomer", "associate", "dormant")
+        return member in self.members and self.members[member]["status"] in statuses
+
+    def is_active(self, member: bytes) -> bool:
+        member_row = self.members.get(member)
+        return member_row is not None and member_row["status"] == "active" and member_row["suspended_ms"] == 0
+
+    def active(self) -> list[bytes]:
+        return sorted(filter(self.is_active, self.members))
+
+    def tellers(self) -> list[bytes]:
+        """Return the current tellers, sorted by ID."""
+        active = self.active()
+        if len(active) <= 6:
+            return active
+        number = max(
+            item for item in (4, 7, 10, 13) if item <= min(len(active), max(4, self.get_number("teller_seats")))
+        )
+
+        def rank(member: bytes) -> tuple[int, int, bytes]:
+            return self.members[member]["fault"], self.members[member]["since_ms"], member
+
+        candidates = [item for item in self.elected if item in active]
+        candidates += sorted((item for item in active if item not in candidates), key=rank)
+        return sorted(candidates[:number])
+
+    def add_identities(self, encoded: list[bytes]) -> None:
+        """Add identity statements, assigning each to the member whose first statement it descends from."""
+        by_id = {item["id"]: item for log in self.logs.values() for item in log.values()}
+        new = {item["id"]: item for item in map(parse_identity_statement, encoded)}
+        by_id |= new
+        for item in new.values():
+            first = item
+            while first["prev"] is not None:
+                require(first["prev"] in by_id, "not_successor")
+                first = by_id[first["prev"]]
+            self.logs.setdefault(first["id"][:20], {})[item["id"]] = item
+
+    def identity(self, member: bytes) -> ResolvedIdentity:
+        require(member in self.logs, "unknown_author")
+        recorded = self.members[member]["identity"] if member in self.members else None
+        return ResolvedIdentity(list(self.logs[member].values()), member, recorded)
+
+    def verify(self, signed: dict[str, Any]) -> None:
+        """Verify a statement used in a block.
+
+        For a certified block, accept any key that could have been the latest when the tellers validated it.
+        """
+        member, epoch, data = signed["member"], signed["epoch"], signed["data"]
+        identity = self.identity(member)
+        require(member not in self.members or epoch >= self.members[member]["epoch"], "epoch_not_fenced")
+        if not self.is_certified:
+            identity.verify(signed["kind"], self.coop, epoch, data)
+            return
+        authorized = [identity.log[0]]
+        for before in authorized:
+            for after in self.logs[member].values():
+                if after not in authorized and (after in identity.log or is_valid_successor(after, before)):
+                    authorized.append(after)
+        keys = [candidate["key"] for candidate in authorized if candidate["epoch"] <= epoch]
+        require(any(has_valid_signature(key, signed["kind"], self.coop, data) for key in keys), "bad_signature")
+
+    # Admission and key records
+
+    def check_application(self, data: bytes) -> dict[str, Any]:
+        """Parse an application and verify it against the identity log it contains."""
+        application = parse_statement(data, "application")
+        scratch = ReferenceState(self.coop)
+        scratch.add_identities(application["log"])
+        for founder in scratch.logs:
+            scratch.identity(founder)
+        identity = scratch.identity(application["member"])
+        require(not identity.frozen, "identity_frozen")
+        scratch.verify(application)
+        require(application["member"] not in self.members, "bad_act")
+        return {**application, "last": identity.log[-1]}
+
+    def admit(self, application: dict[str, Any], sponsor: bytes) -> None:
+        member, last = application["member"], application["last"]
+        if self.get_number("attesters"):
+            require(all(self.meets_criterion(member, criterion) for criterion in self.criteria()), "criteria_unmet")
+        status = "associate" if application.get("associate") else "newcomer"
+        member_row = [status, last["key"], last["epoch"], last["id"], sponsor, self.slot, self.time_ms, 0, 0, 0]
+        self.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
+        self.add_identities(application["log"])
+
+    def meets_criterion(self, member: bytes, criterion: str) -> bool:
+        authors = self.attested.get((member, criterion), {})
+        attesters = [item for item, until in authors.items() if until > self.time_ms and self.is_active(item)]
+        return len(attesters) >= self.get_number("attesters")
+
+    def record_identity(self, member: bytes, encoded: list[bytes]) -> None:
+        """Record the last of these identity statements as the member's current one."""
+        self.add_identities(encoded)
+        last = parse_identity_statement(encoded[-1])
+        self.members[member].update(identity=last["id"], key=last["key"], epoch=last["epoch"])
+
+    def close_poll(self, poll_id: bytes, result: str) -> None:
+        """Move a poll from the open polls to the outcomes."""
+        poll = self.polls.pop(poll_id)
+        _, _, chosen, voters = poll["lead"]
+        entitled = len(poll["voters"]) // 20
+        self.outcomes[poll_id] = [poll["class"], result, self.slot, self.time_ms, voters, entitled, chosen]
+
+    # Policy parameters
+
+    def get_number(self, name: str) -> int:
+        default, low, high, _, _ = NUMERIC_PARAMETERS[name]
+        value = self.policy[name][0] if name in self.policy else default
+        return min(max(value, low), high) if type(value) is int else default
+
+    def get_choice(self, name: str) -> str:
+        value = self.policy[name][0] if name in self.policy else None
+        return value if value in CHOICE_PARAMETERS[name] else CHOICE_PARAMETERS[name][0]
+
+    def allowed_range(self, name: str) -> tuple[int, int]:
+        """Return the lowest and highest value to which one decision can set a parameter."""
+        require(name in NUMERIC_PARAMETERS, "out_of_range")
+        _, low, high, step, _ = NUMERIC_PARAMETERS[name]
+        current = self.get_number(name)
+        return (max(low, current - step), min(high, current + step)) if step else (low, high)
+
+    def criteria(self) -> list[str]:
+        prefix = "criterion_"
+        named = [name for name, value in self.policy.items() if type(value[0]) is str and value[0]]
+        return [name.removeprefix(prefix) for name in named if name.startswith(prefix) and name != prefix]
+
+
+def is_valid_successor(successor: dict[str, Any], predecessor: dict[str, Any]) -> bool:
+    try:
+        successor_priority(successor, predecessor)
+    except RejectionError:
+        return False
+    return True
+
+
+def has_valid_signature(key: bytes, kind: str, coop: bytes, data: bytes) -> bool:
+    try:
+        check_signature(key, data[:64], signing_input(kind, coop, data[64:]))
+    except RejectionError:
+        return False
+    return True
+
+
+def parse_genesis(bundle: bytes, coop: bytes) -> tuple[ReferenceState, str]:
+    value = decode_canonical(bundle, 2**21)
+    tuple_of(binary(1, 16384), array_of(1, 100, binary(64)), array_of(1, 400, binary(65, 16448)))(value)
+    body, signatures, log = value
+    require(sha256(body) == coop, "wrong_coop")
+    charter = decode_canonical(body, 16384)
+    check_version(charter)
+    check_fields(charter, GENESIS)
+    founders, time_ms = charter["founders"], charter["time_ms"]
+    require(founders == sorted(set(founders)), "not_canonical")
+    state = ReferenceState(coop, time_ms)
+    state.add_identities(log)
+    for member in state.logs:
+        state.identity(member)
+    require(len(signatures) == len(founders), "bad_signature")
+    for member, signature in zip(founders, signatures, strict=True):
+        first = state.identity(member).log[0]
+        check_signature(first["key"], signature, signing_input("genesis", coop, body))
+        member_row = ["active", first["key"], first["epoch"], first["id"], None, 0, time_ms, 0, 0, 0]
+        state.members[member] = dict(zip(MEMBER_FIELDS, member_row, strict=True))
+    state.policy = {name: [value, 0, time_ms] for name, value in charter["policy"].items()}
+    for name, (notice, window, quorum, threshold, timelock) in DEFAULT_RULES.items():
+        rule = [notice * DAY, window * DAY, quorum, threshold, timelock * DAY]
+        state.charter[name] = charter["charter"].get(name, rule)
+    return state, charter["name"]
+
+
+def state_from_input(inputs: VectorInput) -> ReferenceState:
+    """Return the state given in a vector: a finalized block and all rows that its state hash covers."""
+    state, block = ReferenceState(unhex(inputs["coop"])), parse_statement(unhex(inputs["page"]), "page")
+    state.read_rows(inputs["rows"])
+    require(
+        summarize_trie([(unhex(key), unhex(value)) for key, value in inputs["rows"]])[2] == block["state"],
+        "wrong_state",
+    )
+    state.block_id, state.slot, state.time_ms = block["id"], block["slot"], block["time_ms"]
+    state.add_identities([unhex(item) for item in inputs["identities"]])
+    return state
+
+
+def op_genesis(inputs: VectorInput) -> VectorOutput:
+    state, name = parse_genesis(unhex(inputs["bundle"]), unhex(inputs["coop"]))
+    return {
+        "name": name,
+        "founders": [item.hex() for item in state.members],
+        "rows": [[key.hex(), value.hex()] for key, value in sorted(state.rows().items())],
+        "state": state.hash().hex(),
+    }
+
+
+def op_standing(inputs: VectorInput) -> VectorOutput:
+    """Return a policy parameter's effective value and the range that one decision can move it in."""
+    state = ReferenceState(bytes(32))
+    state.policy = {name: [value, 0, 0] for name, value in inputs["policy"].items()}
+    if inputs["name"] in CHOICE_PARAMETERS:
+        return {"holds": state.get_choice(inputs["name"]), "reach": None}
+    return {"reach": list(state.allowed_range(inputs["name"])), "holds": state.get_number(inputs["name"])}

@@ -1,0 +1,127 @@
+"""Reference for verifying a state proof given only the co-op ID (protocol/spec/consensus.md)."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import Any
+
+from tests.conformance.reference.blocks import QUORUM_SIZES, SIGNED, apply_certificate
+from tests.conformance.reference.catalog import COUNT, encode_entry, fold_proof_path, summarize_trie
+from tests.conformance.reference.encoding import (
+    RejectionError,
+    VectorInput,
+    VectorOutput,
+    array_of,
+    binary,
+    decode_canonical,
+    integer,
+    nil_or,
+    require,
+    tuple_of,
+    unhex,
+)
+from tests.conformance.reference.identity import parse_statement
+from tests.conformance.reference.state import ReferenceState, parse_genesis
+
+MAX_BYTES = 2**21
+BYTES = binary(1, MAX_BYTES)
+PROVED_ROW = tuple_of(
+    BYTES, nil_or(BYTES), array_of(0, 64, tuple_of(COUNT, COUNT, array_of(4, 4, binary(32)))), binary(0, 1088)
+)
+STEP = tuple_of(BYTES, array_of(0, MAX_BYTES, PROVED_ROW), nil_or(array_of(0, MAX_BYTES, tuple_of(BYTES, BYTES))))
+STATE_PROOF = tuple_of(integer(1, 1), BYTES, array_of(0, MAX_BYTES, SIGNED), array_of(0, MAX_BYTES, STEP))
+ProvedRows = dict[bytes, bytes | None]
+
+
+class StateProofVerifier:
+    """Tracks the current tellers and each member's recorded identity statement."""
+
+    def __init__(self, state: ReferenceState) -> None:
+        self.genesis_state = state
+        self.epoch, self.tellers = 0, state.tellers()
+        self.recorded = {member_id: member_row["identity"] for member_id, member_row in state.members.items()}
+        self.block: dict[str, Any] | None = None
+        self.proved_rows: ProvedRows = dict(state.rows())
+
+    def count_signers(self, tellers: list[bytes], finals: list[dict[str, Any]]) -> int:
+        """Return how many of *tellers* have a valid final vote in *finals*."""
+        signers = set()
+        for final in finals:
+            member = final["member"]
+            log = self.genesis_state.logs.get(member, {})
+            if member not in tellers or self.recorded.get(member) not in log:
+                continue
+            signer_state = ReferenceState(self.genesis_state.coop)
+            signer_state.logs, signer_state.members = (
+                {member: log},
+                {member: {"identity": self.recorded[member], "epoch": 0}},
+            )
+            try:
+                signer_state.verify(final)
+            except RejectionError:
+                continue
+            signers.add(member)
+        return len(signers)
+
+    def apply_step(self, data: bytes, proved_rows: list[Any]) -> None:
+        value = decode_canonical(data, MAX_BYTES)
+        tuple_of(array_of(1, 2048, SIGNED), array_of(1, 13, SIGNED), array_of(0, 10000, SIGNED))(value)
+        blocks = [parse_statement(vote, "page") for vote in value[0]]
+        finals = [parse_statement(vote, "final") for vote in value[1]]
+        block, last = blocks[0], blocks[-1]
+        require(self.block is None or block["slot"] >= self.block["slot"], "wrong_slot")
+        for before, after in pairwise(blocks):
+            require(after["parent"] == before["id"], "wrong_parent")
+        named = (last["teller_epoch"], last["slot"], last["id"])
+        require(all((vote["teller_epoch"], vote["slot"], vote["page"]) == named for vote in finals), "wrong_slot")
+        require(self.count_signers(self.tellers, finals) >= QUORUM_SIZES[len(self.tellers)], "not_enough_finals")
+        self.proved_rows = {}
+        for key, item, levels, leaf in proved_rows:
+            summary, proved_entry = fold_proof_path(levels, leaf, key)
+            require(summary[2] == block["state"], "proof_mismatch")
+            require(proved_entry == (None if item is None else encode_entry(key, item)), "proof_mismatch")
+            self.proved_rows[key] = item
+            if key[:7] == b"member/" and item is not None:
+                self.recorded[key[7:]] = decode_canonical(item, MAX_BYTES)[3]
+        tellers_row = self.proved_rows.get(b"tellers")
+        epoch, tellers = (
+            (self.epoch, self.tellers) if tellers_row is None else decode_canonical(tellers_row, MAX_BYTES)[:2]
+        )
+        if last["teller_epoch"] != self.epoch:
+            require(last["teller_epoch"] == epoch, "wrong_slot")
+            require(self.count_signers(tellers, finals) >= QUORUM_SIZES[len(tellers)], "not_enough_finals")
+        self.epoch, self.tellers, self.block = epoch, tellers, block
+
+    def apply_full_step(self, data: bytes, rows: list[Any]) -> None:
+        """Validate a finality certificate against the complete state, as a full node does."""
+        before = self.genesis_state.copy()
+        if self.block is not None:
+            require(summarize_trie([(key, item) for key, item in rows])[2] == self.block["state"], "wrong_state")
+            before = ReferenceState(self.genesis_state.coop)
+            before.logs = self.genesis_state.logs
+            before.read_rows([[key.hex(), item.hex()] for key, item in rows])
+            before.block_id, before.slot, before.time_ms = (self.block[name] for name in ("id", "slot", "time_ms"))
+        after = apply_certificate(before, data)
+        self.epoch, self.tellers = after.teller_epoch, after.tellers()
+        self.recorded = {member_id: member_row["identity"] for member_id, member_row in after.members.items()}
+        self.block = {"id": after.block_id, "slot": after.slot, "time_ms": after.time_ms, "state": after.hash()}
+        self.proved_rows = dict(after.rows())
+
+
+def op_extract(inputs: VectorInput) -> VectorOutput:
+    value = decode_canonical(unhex(inputs["data"]), MAX_BYTES)
+    STATE_PROOF(value)
+    _, bundle, log, steps = value
+    state, name = parse_genesis(bundle, unhex(inputs["coop"]))
+    state.add_identities(log)
+    verifier = StateProofVerifier(state)
+    for data, proved_rows, before in steps:
+        if before is None:
+            verifier.apply_step(data, proved_rows)
+        else:
+            verifier.apply_full_step(data, before)
+    block = verifier.block or {"slot": 0, "time_ms": state.time_ms}
+    proved_rows = [
+        [key.hex(), None if item is None else item.hex()] for key, item in sorted(verifier.proved_rows.items())
+    ]
+    return {"name": name, "slot": block["slot"], "time_ms": block["time_ms"], "lines": proved_rows}

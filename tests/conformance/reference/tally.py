@@ -1,0 +1,64 @@
+"""Reference for validating questions and choices (protocol/spec/voting.md).
+
+The tally methods are in `tests.unit.protocol.reference_tally`, which is also independent of the product.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.conformance.reference.encoding import VectorInput, VectorOutput, require
+from tests.unit.protocol import reference_tally
+
+OPTION_LIMITS = {
+    "yes_no": (0, 0),
+    "number": (0, 0),
+    "approval": (1, 32),
+    "score": (1, 32),
+    "star": (1, 32),
+    "ranked": (1, 32),
+}
+
+
+def check_question(question: dict[str, Any]) -> None:
+    method, options, seats = question["method"], question["options"], question["seats"]
+    require(method in OPTION_LIMITS, "out_of_range")
+    minimum, maximum = OPTION_LIMITS[method]
+    require(minimum <= options <= maximum, "out_of_range")
+    require(1 <= seats <= (options if method in ("approval", "score", "ranked") else 1), "out_of_range")
+    require(set(question["lots"]) == set(range(options)) and len(question["lots"]) == options, "out_of_range")
+    require(method != "yes_no" or 5000 <= question["threshold_bp"] <= 10000, "out_of_range")
+    require(method != "number" or question["low"] <= question["high"], "out_of_range")
+
+
+def is_valid_choice(question: dict[str, Any], choice: Any) -> bool:
+    """Return whether *choice* is valid for the question. List items are already known to be integers."""
+    method, options = question["method"], range(question["options"])
+    if choice == "abstain":
+        return True
+    if method == "yes_no":
+        return choice in ("yes", "no")
+    if method == "number":
+        return type(choice) is int and question["low"] <= choice <= question["high"]
+    if type(choice) is not list:
+        return False
+    if method in ("score", "star"):
+        return len(choice) == len(options) and set(choice) <= set(range(6))
+    distinct = set(choice)
+    in_order = method == "ranked" or choice == sorted(choice)
+    return bool(choice) and distinct <= set(options) and len(distinct) == len(choice) and in_order
+
+
+def tally_choices(question: dict[str, Any], choices: list[Any]) -> dict[str, Any]:
+    check_question(question)
+    require(all(is_valid_choice(question, choice) for choice in choices), "wrong_choice")
+    return reference_tally.tally(question, choices)
+
+
+def op_count(inputs: VectorInput) -> VectorOutput:
+    return tally_choices(inputs["question"], inputs["choices"])
+
+
+def op_choice(inputs: VectorInput) -> VectorOutput:
+    require(is_valid_choice(inputs["question"], inputs["choice"]), "wrong_choice")
+    return {}

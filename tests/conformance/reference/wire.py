@@ -1,0 +1,350 @@
+"""Reference for wire messages, the handshake, set reconciliation and invitations (protocol/spec/gossip.md)."""
+
+from __future__ import annotations
+
+import base64
+from typing import Any
+
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from tests.conformance.reference.catalog import (
+    COUNT,
+    DIGITS,
+    UPPER,
+    check_collection,
+    node_hash,
+    parse_head,
+    summarize_chunk,
+)
+from tests.conformance.reference.encoding import (
+    MAX_UINT64,
+    ZERO_HASH,
+    Validator,
+    VectorInput,
+    VectorOutput,
+    array_of,
+    binary,
+    boolean,
+    check_signature,
+    decode_canonical,
+    decode_lenient,
+    encode_canonical,
+    integer,
+    nil_or,
+    packed_array,
+    require,
+    sha256,
+    signing_input,
+    text_field,
+    tuple_of,
+    unhex,
+)
+from tests.conformance.reference.identity import (
+    KEY,
+    MEMBER,
+    ResolvedIdentity,
+    parse_identity_statement,
+    parse_statement,
+)
+
+
+def check_prefix(value: Any) -> None:
+    require(type(value) is str and len(value) <= 64 and set(value) <= set("0123456789abcdef"), "wrong_shape")
+
+
+def check_node_item(value: Any) -> None:
+    require(type(value) is list and len(value) == 3, "wrong_shape")
+    check_prefix(value[0])
+    integer(0, 1)(value[1])
+    (binary(0, 1114112) if value[1] else array_of(16, 16, tuple_of(COUNT, COUNT, KEY)))(value[2])
+
+
+def check_nil(value: Any) -> None:
+    require(value is None, "wrong_shape")
+
+
+def ranges_of(*payloads: Validator) -> Validator:
+    def check(value: Any) -> None:
+        array_of(1, 4096, tuple_of(binary(0, 8), integer(0, len(payloads) - 1), lambda _: None))(value)
+        before = b""
+        for index, (bound, mode, payload) in enumerate(value):
+            payloads[mode](payload)
+            require(bound > before or (bound == b"" and index == len(value) - 1), "out_of_range")
+            before = bound
+
+    return check
+
+
+U32 = integer(0, 2**32 - 1)
+SIGNED_HEAD, SIGNED_OBJECT = binary(65, 576), binary(65, 16448)
+ITEM_LISTS = (array_of(0, 1000, SIGNED_HEAD), array_of(0, 1000, SIGNED_OBJECT), array_of(0, 1000, SIGNED_OBJECT))
+STREAM = integer(0, 15)
+SEGMENT = tuple_of(COUNT, array_of(1, 32, tuple_of(text_field(1, 32), binary(1, 2**20))))
+MESSAGE_SCHEMAS: dict[int, tuple[Validator, ...]] = {
+    1: (integer(0, 255), KEY, MEMBER, binary(8), KEY, array_of(1, 256, SIGNED_OBJECT)),
+    2: (binary(64),),
+    10: (COUNT, KEY, binary(8), array_of(0, 16, SIGNED_HEAD), text_field(1, 16)),
+    11: ITEM_LISTS,
+    12: (U32, binary(8), COUNT, KEY),
+    13: (U32, binary(8), COUNT, boolean, boolean, *ITEM_LISTS),
+    14: (U32, MEMBER, STREAM, COUNT, COUNT),
+    15: (U32, nil_or(SIGNED_HEAD), array_of(0, 1000, SEGMENT)),
+    16: (U32, MEMBER, STREAM, KEY, text_field(0, 32), array_of(0, 256, check_prefix)),
+    17: (U32, nil_or(SIGNED_HEAD), binary(0, 4096), array_of(0, 256, check_node_item)),
+    18: (U32, COUNT),
+    19: (U32, boolean, array_of(0, 1000, binary(1, 2**21)), array_of(0, 1000, SIGNED_OBJECT)),
+    20: (COUNT,),
+    21: (COUNT,),
+    22: (binary(8), binary(0, 320)),
+    23: (text_field(1, 40), text_field(0, 500)),
+    24: (U32, binary(16), ranges_of(check_nil, binary(16), packed_array(8, 32))),
+    25: (
+        U32,
+        binary(8),
+        COUNT,
+        ranges_of(check_nil, binary(16), packed_array(32, 1000), tuple_of(packed_array(32, 1000), packed_array(8, 32))),
+    ),
+    26: (U32, array_of(1, 1000, KEY)),
+    27: (U32, *ITEM_LISTS),
+    28: (packed_array(8, 1000),),
+    29: (packed_array(8, 1000),),
+    30: (),
+    31: (U32, integer(1, 60_000)),
+}
+
+
+def parse_message(data: bytes) -> list[Any]:
+    require(len(data) <= 2**21, "too_large")
+    value, _ = decode_lenient(data)
+    require(type(value) is list and bool(value) and type(value[0]) is int, "wrong_shape")
+    require(value[0] in MESSAGE_SCHEMAS, "unknown_kind")
+    checks = MESSAGE_SCHEMAS[value[0]]
+    if value[0] in (10, 22) and len(value) == len(checks):
+        checks = checks[
+            :-1
+        ]  # the last field is optional: a full replica's status, or a duplicate-node notice without proof
+    tuple_of(*checks)(value[1:])
+    fields: list[Any] = value
+    return fields
+
+
+def transcript(speaker: str, dialer: list[Any], listener: list[Any]) -> bytes:
+    return encode_canonical([speaker, dialer[3:6], listener[3:6]])
+
+
+def op_session(inputs: VectorInput) -> VectorOutput:
+    """Run one side of a session against the other side's recorded messages."""
+    coop = unhex(inputs["coop"])
+    seed = Ed25519PrivateKey.from_private_bytes(unhex(inputs["seed"]))
+    log = list(map(unhex, inputs["log"]))
+    own_identity = ResolvedIdentity(list(map(parse_identity_statement, log)))
+    own_hello = [1, 1, coop, own_identity.member_id, unhex(inputs["instance"]), unhex(inputs["nonce"]), log]
+    is_dialer = inputs["role"] == "dialer"
+    roles = ("dialer", "listener") if is_dialer else ("listener", "dialer")
+    sent = [encode_canonical(own_hello)] if is_dialer else []
+    requests = [parse_message(unhex(entry)) for entry in inputs.get("asks", [])]
+    state, hellos, peer = "hello", (own_hello, own_hello), own_identity
+    waiting: dict[int, int] = {}
+    answered = 0
+    for data in map(unhex, inputs["receive"]):
+        if state == "closed":
+            continue
+        entry = parse_message(data)
+        allowed = {"hello": (1, 23), "proof": (2, 23), "open": range(10, 28)}[state]
+        require(entry[0] in allowed, "out_of_turn")
+        if entry[0] == 23:
+            state = "closed"
+        elif entry[0] == 1:
+            require(entry[1] == 1, "wrong_version")
+            require(entry[2] == coop, "wrong_coop")
+            require(entry[4] != own_hello[4] and entry[5] != own_hello[5], "same_node")
+            peer = ResolvedIdentity(list(map(parse_identity_statement, entry[6])), entry[3])
+            hellos = (own_hello, entry) if is_dialer else (entry, own_hello)
+            if not is_dialer:
+                sent.append(encode_canonical(own_hello))
+            sent.append(encode_canonical([2, seed.sign(signing_input("link", coop, transcript(roles[0], *hellos)))]))
+            state = "proof"
+        elif entry[0] == 2:
+            check_signature(peer.log[-1]["key"], entry[1], signing_input("link", coop, transcript(roles[1], *hellos)))
+            state = "open"
+            waiting = {number: request[0] + 1 for number, request in enumerate(requests, 1)}
+        elif entry[0] == 20:
+            sent.append(encode_canonical([21, entry[1]]))
+        elif entry[0] in (13, 15, 17, 19, 25, 27):
+            require(waiting.pop(entry[1], None) == entry[0], "unasked")
+            answered += not inputs.get("late")
+    return {"state": state, "sent": [entry.hex() for entry in sent], "answered": answered}
+
+
+def op_invitation(inputs: VectorInput) -> VectorOutput:
+    compact = "".join(inputs["text"].split())
+    require(compact.startswith("coopnode:") and len(compact) <= 65536, "malformed")
+    encoded = compact.removeprefix("coopnode:")
+    plain = encoded.rstrip("=").replace("-", "+").replace("_", "/")
+    require(set(plain) <= set(UPPER + UPPER.lower() + DIGITS + "+/") and len(plain) % 4 != 1, "malformed")
+    data = base64.b64decode(plain + "=" * (-len(plain) % 4))
+    require(base64.urlsafe_b64encode(data).decode().rstrip("=") == encoded, "not_canonical")
+    value = decode_canonical(data, 49152)
+    tuple_of(integer(1, 1), KEY, binary(65, 16448), array_of(0, 8, text_field(1, 256)))(value)
+    return {
+        "coop": value[1].hex(),
+        "statement": parse_statement(value[2], "invitation")["id"].hex(),
+        "endpoints": value[3],
+    }
+
+
+def op_message(inputs: VectorInput) -> VectorOutput:
+    return {"number": parse_message(unhex(inputs["data"]))[0]}
+
+
+UPPER_BOUND = b"\xff" * 9
+
+
+def ids_from_input(inputs: VectorInput) -> list[bytes]:
+    return [sha256(f"item {number}".encode()) for begin, end in inputs["ids"] for number in range(begin, end)]
+
+
+def with_bounds(rows: list[list[Any]]) -> list[tuple[bytes, bytes, int, Any]]:
+    bounds = [b"", *[element[0] or UPPER_BOUND for element in rows]]
+    return [(bounds[index], bounds[index + 1], element[1], element[2]) for index, element in enumerate(rows)]
+
+
+def split_range(short_ids: list[bytes], upper: bytes, salt: bytes, max_parts: int) -> list[list[Any]]:
+    number = min(max_parts, (len(short_ids) + 15) // 16)
+    rows = []
+    for k in range(number):
+        part = short_ids[k * len(short_ids) // number : (k + 1) * len(short_ids) // number]
+        bound = b"" if upper == UPPER_BOUND else upper
+        if k < number - 1:
+            right = short_ids[(k + 1) * len(short_ids) // number]
+            bound = next(right[:n] for n in range(1, 9) if right[:n] > part[-1])
+        rows.append([bound, 1, sha256(salt + b"".join(part))[:16]])
+    return rows
+
+
+def ranges_to_json(rows: list[list[Any]]) -> list[list[Any]]:
+    def to_hex(value: Any) -> Any:
+        return (
+            [element.hex() for element in value] if type(value) is list else value.hex() if value is not None else None
+        )
+
+    return [[bound.hex(), mode, to_hex(payload)] for bound, mode, payload in rows]
+
+
+def op_reconcile_answer(inputs: VectorInput) -> VectorOutput:
+    _, _, salt, request_ranges = parse_message(unhex(inputs["question"]))
+    ids = {sha256(salt + element)[:8]: element for element in ids_from_input(inputs)}
+    rows: list[list[Any]] = []
+    for lower, upper, mode, payload in with_bounds(request_ranges):
+        ours = sorted(name for name in ids if lower <= name < upper)
+        bound = b"" if upper == UPPER_BOUND else upper
+        reply = [[bound, 0, None]]
+        if mode == 1 and payload != sha256(salt + b"".join(ours))[:16]:
+            reply = [[bound, 2, b"".join(ids[name] for name in ours)]]
+            if len(ours) > 32:
+                reply = split_range(ours, upper, salt, 64)
+        if mode == 2 and len(ours) > 1000:
+            reply = split_range(ours, upper, salt, 64)
+        elif mode == 2:
+            listed = {payload[offset : offset + 8] for offset in range(0, len(payload), 8)}
+            have, need = [element for element in ours if element not in listed], sorted(listed - set(ours))
+            if have or need:
+                reply = [[bound, 3, [b"".join(ids[name] for name in have), b"".join(need)]]]
+        if rows and rows[-1][1] == reply[0][1] == 0:
+            rows.pop()
+        rows += reply
+    return {"ranges": ranges_to_json(rows)}
+
+
+def op_reconcile_ask(inputs: VectorInput) -> VectorOutput:
+    salt = unhex(inputs["salt"])
+    ids = {sha256(salt + element)[:8]: element for element in ids_from_input(inputs)}
+    wanted, waiting, requests = [(b"", UPPER_BOUND)], list[list[list[Any]]](), list[Any]()
+    missing: set[bytes] = set()
+    extra: set[bytes] = set()
+
+    def within(lower: bytes, upper: bytes) -> list[bytes]:
+        return sorted(name for name in ids if lower <= name < upper)
+
+    def send_request() -> None:
+        rows: list[list[Any]] = []
+        position = b""
+        for lower, upper in wanted:
+            if lower > position:
+                rows.append([lower, 0, None])
+            names, bound = within(lower, upper), b"" if upper == UPPER_BOUND else upper
+            small = [[bound, 2, b"".join(names)]]
+            rows += small if len(names) <= 32 else split_range(names, upper, salt, 64 if requests else 16)
+            position = upper
+        if rows:
+            waiting.append(rows)
+            requests.append(ranges_to_json(rows))
+        wanted.clear()
+
+    send_request()
+    for response in inputs["answers"]:
+        request = [element for element in with_bounds(waiting.pop(0)) if element[2] != 0]
+        end = b""
+        for lower, upper, mode, payload in with_bounds(parse_message(unhex(response))[4]):
+            end = upper
+            if mode == 0:
+                continue
+            require(any(element[0] <= lower and upper <= element[1] for element in request), "unasked")
+            ours = within(lower, upper)
+            if mode == 1:
+                wanted += [(lower, upper)] if payload != sha256(salt + b"".join(ours))[:16] else []
+                continue
+            full_ids, need = (payload, b"") if mode == 2 else payload
+            theirs = {
+                sha256(salt + element)[:8]: element
+                for element in (full_ids[offset : offset + 32] for offset in range(0, len(full_ids), 32))
+            }
+            require(all(lower <= name < upper for name in theirs), "unasked")
+            missing |= {item for name, item in theirs.items() if name not in ids}
+            needed = [need[offset : offset + 8] for offset in range(0, len(need), 8)]
+            require(all(name in ours for name in needed), "unasked")
+            extra |= {ids[name] for name in (needed if mode == 3 else set(ours) - set(theirs))}
+        require(end > request[0][0], "unasked")
+        wanted += [(max(lower, end), upper) for lower, upper, _, _ in request if upper > end]
+        send_request()
+    return {"asked": requests, "lacking": sorted_hex(missing), "spare": sorted_hex(extra), "done": not waiting}
+
+
+def sorted_hex(ids: set[bytes]) -> list[str]:
+    return sorted(element.hex() for element in ids)
+
+
+def op_walk_state(inputs: VectorInput) -> VectorOutput:
+    rows = decode_canonical(unhex(inputs["state"]), 4096)
+    array_of(0, 32, tuple_of(text_field(1, 32), integer(1, 2**53), integer(0, 2**53), KEY))(rows)
+    names = [element[0] for element in rows]
+    for name in names:
+        check_collection(name)
+    require(names == sorted(set(names)), "root_mismatch")
+    signed = parse_head(unhex(inputs["head"]))
+    require(sha256(b"\x04" + unhex(inputs["state"])) == signed["root"], "root_mismatch")
+    sums = [sum(element[index] for element in rows) for index in (1, 2)]
+    return {"collections": names, "author_fault": sums != [signed["records"], signed["bytes"]]}
+
+
+def op_walk_nodes(inputs: VectorInput) -> VectorOutput:
+    """Check one response for the root prefix of the `listing` collection."""
+    op_walk_state(inputs)
+    rows = decode_canonical(unhex(inputs["state"]), 4096)
+    expected = rows[0][3]
+    items = parse_message(unhex(inputs["nodes"]))[4]
+    require([element[0] for element in items] == [""], "chunk_mismatch")
+    _, form, body = items[0]
+    if form == 1:
+        require(summarize_chunk(body, "")[2] == expected, "chunk_mismatch")
+        return {"below": []}
+    count, size = sum(element[0] for element in body), sum(element[1] for element in body)
+    require(count > 16 and count <= MAX_UINT64 and size <= MAX_UINT64, "chunk_mismatch")
+    require(all((element[0] == 0) == (element[2] == ZERO_HASH) for element in body), "chunk_mismatch")
+    require(node_hash(count, size, [element[2] for element in body]) == expected, "chunk_mismatch")
+    return {"below": [digit for digit, element in zip("0123456789abcdef", body, strict=True) if element[0]]}
+
+
+def op_transcript(inputs: VectorInput) -> VectorOutput:
+    dialer, listener = parse_message(unhex(inputs["dialer"])), parse_message(unhex(inputs["listener"]))
+    return {who: transcript(who, dialer, listener).hex() for who in ("dialer", "listener")}

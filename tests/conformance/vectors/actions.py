@@ -1,0 +1,526 @@
+"""Vectors for block actions and time-based state changes (protocol/spec/consensus.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any
+
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.governance.state import ASSOCIATE, DORMANT, EXPELLED, LEFT, NEWCOMER, AttestationEntry
+from tests.conformance.vectors.builders import (
+    NOW_MS,
+    Vector,
+    flip_bit,
+    get_slot,
+    make_bytes,
+    make_identity,
+    make_key_change,
+    make_member_id,
+    make_public_key,
+    make_vector,
+    share_value,
+)
+from tests.conformance.vectors.coop_builders import DAY_MS, StateFixture, VectorCoop, make_member_entry
+
+ActionFields = dict[str, Any]
+COOP = VectorCoop(("anna", "bert", "cleo", "dora"))
+BASE_STATE = StateFixture(COOP).with_changes(
+    make_member_entry("emil", ASSOCIATE),
+    make_member_entry("fred", DORMANT, absent_since_ms=NOW_MS - 200 * DAY_MS, since_slot=50),
+    make_member_entry("gina", NEWCOMER, since_ms=NOW_MS - DAY_MS, since_slot=99),
+    make_member_entry("hugo", LEFT, since_slot=60),
+    make_member_entry("ivan", EXPELLED, since_slot=70),
+)
+"""Four voting founders and one member of every other status."""
+PEOPLE = ("emil", "fred", "gina", "hugo", "ivan", "jane")
+SLOT, AT_MS = BASE_STATE.state.slot + 1, NOW_MS + 1000
+
+
+def add_block_vector(
+    vectors: list[Vector],
+    name: str,
+    what: str,
+    acts: Iterable[ActionFields],
+    expect: str = "ok",
+    *,
+    book: StateFixture = BASE_STATE,
+    at_ms: int = AT_MS,
+    people: Iterable[str] = PEOPLE,
+) -> None:
+    """Append a vector for one block that is applied to the state `book`."""
+    for person in (*book.coop.names, *PEOPLE):
+        share_value(person, make_identity(person).hex())
+    share_value("town", BASE_STATE.to_inputs()["rows"])
+    share_value("page of the town", BASE_STATE.block.hex())
+    inputs = book.to_inputs(*people)
+    inputs |= {"at": [book.state.slot + 1, at_ms], "acts": encode(list(acts)).hex()}
+    vectors.append(make_vector(name, what, "acts", expect, **inputs))
+
+
+def make_invitation(by: str = "bert", key: int = 0, **changes: Any) -> bytes:
+    fields = {"nonce": make_bytes("invitation", 16), "until_ms": AT_MS, "uses": 1, **changes}
+    return COOP.sign_statement("invitation", by, fields, key=key)
+
+
+def make_application(
+    invitation: bytes, name: str = "jane", log: list[bytes] | None = None, key: int = 0, **changes: Any
+) -> bytes:
+    fields = {"invitation": get_slot(invitation), "name": "Jane", "log": log or [make_identity(name)], **changes}
+    return COOP.sign_statement("application", name, fields, epoch=key, key=key)
+
+
+def make_admit_action(invitation: bytes, application: bytes | None = None) -> ActionFields:
+    return {"act": "admit", "invitation": invitation, "application": application or make_application(invitation)}
+
+
+def build_admission_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+
+    def add_case(name: str, description: str, expect: str, *actions: ActionFields, **options: Any) -> None:
+        add_block_vector(vectors, name, description, actions, expect, **options)
+
+    good = make_invitation()
+    by_jane, jane = "jane rotation 1", make_identity("jane")
+    changed = make_key_change("jane", jane, by_jane)
+    add_case("admission", "a newcomer", "ok", make_admit_action(good))
+    add_case(
+        "admission as associate",
+        "to trade without a vote",
+        "ok",
+        make_admit_action(good, make_application(good, associate=True)),
+    )
+    add_case(
+        "admission, associate false",
+        "a newcomer like others",
+        "ok",
+        make_admit_action(good, make_application(good, associate=False)),
+    )
+    late = make_application(good, log=[jane, changed], key=1)
+    add_case("admission after a key change", "the newcomer's latest key", "ok", make_admit_action(good, late))
+    add_case("invited by a newcomer", "who will wait as well", "ok", make_admit_action(make_invitation("gina")))
+    for name in ("emil", "fred", "hugo", "ivan"):
+        status = BASE_STATE.state.members[make_member_id(name)].status
+        add_case(
+            f"invited by one who is {status}",
+            "no vote to lend",
+            "invitation_void",
+            make_admit_action(make_invitation(name)),
+        )
+    suspended = BASE_STATE.with_changes(
+        replace(BASE_STATE.state.members[make_member_id("bert")], suspended_until_ms=AT_MS + 1)
+    )
+    add_case(
+        "invited by one who is suspended", "no vote to lend", "invitation_void", make_admit_action(good), book=suspended
+    )
+    add_case(
+        "invited by a stranger",
+        "no member",
+        "invitation_void",
+        make_admit_action(make_invitation("jane"), make_application(make_invitation("jane"), "kurt")),
+    )
+    add_case(
+        "a millisecond too late",
+        "until_ms is before the page",
+        "invitation_void",
+        make_admit_action(good),
+        at_ms=AT_MS + 1,
+    )
+    add_case(
+        "names another invitation",
+        "the application",
+        "invitation_void",
+        make_admit_action(good, make_application(make_invitation(nonce=bytes(16)))),
+    )
+    add_case(
+        "invitation that was said again",
+        "the slot is the same",
+        "ok",
+        make_admit_action(good, make_application(make_invitation(uses=2))),
+    )
+    used = BASE_STATE.with_changes(invitation_uses={get_slot(good): 1})
+    add_case("used up before", "by the state", "invitation_void", make_admit_action(good), book=used)
+    add_case(
+        "used up on this page",
+        "two newcomers, one use",
+        "invitation_void",
+        make_admit_action(good),
+        make_admit_action(good, make_application(good, "kurt")),
+    )
+    twice = make_invitation(uses=2)
+    add_case(
+        "two uses",
+        "two newcomers",
+        "ok",
+        make_admit_action(twice),
+        make_admit_action(twice, make_application(twice, "kurt")),
+    )
+    add_case(
+        "log of somebody else",
+        "the applicant is not in it",
+        "unknown_author",
+        make_admit_action(good, make_application(good, log=[make_identity("kurt")])),
+    )
+    fork = [jane, changed, make_key_change("jane", jane, by_jane, key=make_public_key("thief"))]
+    add_case(
+        "applicant with a fork",
+        "no page could settle it",
+        "identity_frozen",
+        make_admit_action(good, make_application(good, log=fork)),
+    )
+    add_case(
+        "forged invitation",
+        "a bit is another",
+        "bad_signature",
+        make_admit_action(flip_bit(good, 0), make_application(good)),
+    )
+    add_case(
+        "forged application",
+        "a bit is another",
+        "bad_signature",
+        make_admit_action(good, flip_bit(make_application(good), 0)),
+    )
+    add_case("member already", "a founder applies", "bad_act", make_admit_action(good, make_application(good, "cleo")))
+    add_case(
+        "expelled before",
+        "only a vote can take it in again",
+        "bad_act",
+        make_admit_action(good, make_application(good, "ivan")),
+    )
+    swapped = {"act": "admit", "invitation": make_application(good), "application": good}
+    add_case("kinds exchanged", "invitation and application", "unknown_kind", swapped)
+    add_case(
+        "by vote only",
+        "the policy says so",
+        "bad_act",
+        make_admit_action(good),
+        book=BASE_STATE.with_policy(admission="vote"),
+    )
+    add_case("application missing", "required", "wrong_shape", {"act": "admit", "invitation": good})
+    add_case("with another field", "no others", "wrong_shape", {**make_admit_action(good), "x": 1})
+
+    with_criteria = BASE_STATE.with_policy(
+        attesters=2, criterion_local="Is it near?", criterion_old="", criterion_=" ", local="x"
+    )
+    attestation_key = (make_member_id("jane"), "local")
+
+    def with_attestations(*attesters: tuple[str, int]) -> StateFixture:
+        attestations = sorted(
+            (AttestationEntry(make_member_id(name), AT_MS + offset_ms) for name, offset_ms in attesters),
+            key=lambda attestation: attestation.attester_id,
+        )
+        return with_criteria.with_changes(attested={attestation_key: tuple(attestations)})
+
+    add_case("nobody vouches", "two are needed", "criteria_unmet", make_admit_action(good), book=with_criteria)
+    add_case(
+        "two vouch",
+        "as many as needed",
+        "ok",
+        make_admit_action(good),
+        book=with_attestations(("anna", 1), ("bert", 9)),
+    )
+    add_case(
+        "one vouches", "one too few", "criteria_unmet", make_admit_action(good), book=with_attestations(("anna", 1))
+    )
+    add_case(
+        "one has expired",
+        "at the page's time",
+        "criteria_unmet",
+        make_admit_action(good),
+        book=with_attestations(("anna", 1), ("bert", 0)),
+    )
+    add_case(
+        "one has no vote",
+        "it is dormant",
+        "criteria_unmet",
+        make_admit_action(good),
+        book=with_attestations(("anna", 1), ("fred", 9)),
+    )
+    return vectors
+
+
+def build_attestation_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    with_criteria = BASE_STATE.with_policy(attesters=2, criterion_local="Is it near?", criterion_old="")
+    attestation_key = (make_member_id("jane"), "local")
+    by_anna = (AttestationEntry(make_member_id("anna"), AT_MS + 5),)
+    already_attested = with_criteria.with_changes(attested={attestation_key: by_anna})
+
+    def make_attestation(by: str = "anna", revision: int = 1, **changes: Any) -> bytes:
+        fields = {
+            "about": make_member_id("jane"),
+            "criterion": "local",
+            "until_ms": AT_MS + DAY_MS,
+            "why": "",
+            **changes,
+        }
+        return COOP.sign_statement("attestation", by, fields, revision=revision)
+
+    def add_case(
+        name: str, description: str, expect: str, *attestations: bytes, book: StateFixture = with_criteria
+    ) -> None:
+        add_block_vector(
+            vectors, name, description, [{"act": "attest", "attestations": list(attestations)}], expect, book=book
+        )
+
+    add_case("attested", "of an applicant", "ok", make_attestation())
+    add_case(
+        "attested by two",
+        "in order of author",
+        "ok",
+        make_attestation("cleo"),
+        make_attestation("anna"),
+        make_attestation("bert"),
+    )
+    add_case("attested again", "the latest of one author", "ok", make_attestation(), book=already_attested)
+    add_case("taken back", "the row goes", "ok", make_attestation(until_ms=0), book=already_attested)
+    add_case("taken back before it was said", "nothing changes", "ok", make_attestation(until_ms=0))
+    add_case("attested by an associate", "only active members", "not_entitled", make_attestation("emil"))
+    add_case(
+        "attested of oneself", "by another", "not_entitled", make_attestation("anna", about=make_member_id("anna"))
+    )
+    add_case(
+        "criterion that no vote has made", "there is none", "unknown_criterion", make_attestation(criterion="fair")
+    )
+    add_case(
+        "criterion that a vote has ended", "an empty question", "unknown_criterion", make_attestation(criterion="old")
+    )
+    add_case("expired at the page's time", "too late", "bad_act", make_attestation(until_ms=AT_MS))
+    strangers = {(make_bytes(f"stranger {number}", 20), "local"): by_anna for number in range(15)}
+    crowd = with_criteria.with_changes(attested=strangers)
+    add_case("attested of the sixteenth stranger", "the last one", "ok", make_attestation(), book=crowd)
+    add_case(
+        "attested of the seventeenth stranger",
+        "one too many",
+        "bad_act",
+        make_attestation(),
+        make_attestation(about=make_bytes("x", 20)),
+        book=crowd,
+    )
+    full = with_criteria.with_changes(attested={**strangers, attestation_key: by_anna})
+    add_case("attested again, as one of sixteen", "it is no more", "ok", make_attestation(), book=full)
+    add_case(
+        "attested of a member, beside sixteen strangers",
+        "is on the roster",
+        "ok",
+        make_attestation(about=make_member_id("cleo")),
+        book=full,
+    )
+    add_case(
+        "attested by another, beside sixteen",
+        "each has sixteen",
+        "ok",
+        make_attestation("bert", about=make_bytes("x", 20)),
+        book=full,
+    )
+    add_case("forged attestation", "a bit is another", "bad_signature", flip_bit(make_attestation(), 0))
+    add_case("no attestations", "at least one", "out_of_range")
+    return vectors
+
+
+def build_membership_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+
+    def add_case(
+        kind: str, name: str, description: str, expect: str, by: str = "anna", slot: int = 100, **options: Any
+    ) -> None:
+        fields: dict[str, dict[str, Any]] = {"leave": {"why": ""}, "return": {"nonce": make_bytes("return", 16)}}
+        extra_fields = fields.get(kind, {})
+        data = COOP.sign_statement(kind, by, {"slot": slot, **extra_fields})
+        if options.pop("forged", False):
+            data = flip_bit(data, 0)
+        add_block_vector(vectors, f"{kind}: {name}", description, [{"act": kind, "statement": data}], expect, **options)
+
+    add_case("leave", "a founder", "the line stays", "ok")
+    suspended = BASE_STATE.with_changes(
+        replace(BASE_STATE.state.members[make_member_id("bert")], suspended_until_ms=AT_MS + 1)
+    )
+    add_case("leave", "suspended", "the suspension ends with it", "ok", "bert", book=suspended)
+    add_case("leave", "associate", "whoever belongs to the co-op", "ok", "emil")
+    add_case("leave", "gone before", "does not belong to the co-op", "not_member", "hugo")
+    single_voter = StateFixture(VectorCoop(("anna",))).with_changes(make_member_entry("emil", ASSOCIATE))
+    last = {"act": "leave", "statement": single_voter.coop.sign_statement("leave", "anna", {"slot": 100, "why": ""})}
+    add_block_vector(vectors, "leave: the last", "nobody could write pages", [last], "bad_act", book=single_voter)
+    add_case("wake", "dormant", "has a vote again", "ok", "fred")
+    add_case("wake", "active", "is awake", "bad_act")
+    add_case("wake", "newcomer", "is not dormant", "bad_act", "gina")
+    add_case("wake", "said before it fell asleep", "slot 49, asleep since 50", "bad_act", "fred", 49)
+    add_case("wake", "said when it fell asleep", "slot 50", "ok", "fred", 50)
+    add_case("return", "a teller", "the page is later than the word", "ok")
+    add_case("return", "names the page itself", "a page to come", "bad_act", slot=101)
+    add_case("return", "stranger", "no member", "not_member", "jane")
+    add_case("return", "forged", "a bit is another", "bad_signature", forged=True)
+    renewed = BASE_STATE.with_changes(replace(BASE_STATE.state.members[make_member_id("anna")], epoch=1))
+    add_case("leave", "by an old key", "a thief may have it", "epoch_not_fenced", book=renewed)
+    other = {"act": "wake", "statement": COOP.sign_statement("leave", "fred", {"slot": 100, "why": ""})}
+    add_block_vector(vectors, "wake: another kind", "a leave", [other], "unknown_kind")
+    return vectors
+
+
+def build_key_change_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    anna = make_identity("anna")
+    first_change = make_key_change("anna", anna, "anna rotation 2")
+    second_change = make_key_change("anna", first_change, "anna rotation 1", seq=2, epoch=2)
+
+    def add_case(name: str, description: str, expect: str, *log: bytes, who: str = "anna", **options: Any) -> None:
+        add_block_vector(
+            vectors,
+            name,
+            description,
+            [{"act": "key", "member": make_member_id(who), "log": list(log)}],
+            expect,
+            **options,
+        )
+
+    add_case("key change", "on record", "ok", first_change)
+    add_case("two key changes", "the last is on record", "ok", first_change, second_change)
+    add_case("key change without the one before", "a gap", "not_successor", second_change)
+    add_case(
+        "key change by a stranger", "only a vote can make it hold", "unsettled", make_key_change("anna", anna, "thief")
+    )
+    add_case(
+        "key change without a later epoch",
+        "it stays",
+        "epoch_not_fenced",
+        make_key_change("anna", anna, "anna rotation 1", epoch=0),
+    )
+    add_case("key change of an applicant", "no line on the roster", "not_member", first_change, who="jane")
+    add_case("key change of another", "another log", "not_successor", first_change, who="bert")
+    add_case("nine key changes", "eight at most", "out_of_range", *[first_change] * 9)
+    statement = COOP.sign_statement("return", "anna", {"slot": 100, "nonce": make_bytes("return", 16)}, epoch=1, key=1)
+    actions = [
+        {"act": "key", "member": make_member_id("anna"), "log": [first_change]},
+        {"act": "return", "statement": statement},
+    ]
+    add_block_vector(vectors, "key change, then a word by the new key", "the page brings the key", actions)
+    add_block_vector(vectors, "word by the new key before its change", "not known yet", actions[::-1], "bad_signature")
+    return vectors
+
+
+def build_evidence_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+
+    def make_vote(kind: str, page: str = "one", slot: int = 90, by: str = "bert", teller_epoch: int = 0) -> bytes:
+        fields: dict[str, Any] = {"teller_epoch": teller_epoch, "slot": slot}
+        return COOP.sign_statement(kind, by, fields if kind == "skip" else {**fields, "page": make_bytes(page, 32)})
+
+    def make_block_proposal(time_ms: int, slot: int = 90) -> bytes:
+        fields = {"teller_epoch": 0, "slot": slot, "parent": make_bytes("p", 32), "time_ms": time_ms, "acts": []}
+        return COOP.sign_statement("page", "bert", {**fields, "state": make_bytes("s", 32)})
+
+    def add_case(
+        name: str, description: str, expect: str, first_statement: bytes, second_statement: bytes, **options: Any
+    ) -> None:
+        add_block_vector(
+            vectors,
+            f"evidence: {name}",
+            description,
+            [{"act": "evidence", "first": first_statement, "second": second_statement}],
+            expect,
+            **options,
+        )
+
+    accepts = make_vote("accept"), make_vote("accept", "two")
+    elected = BASE_STATE.with_changes(
+        elected=(make_member_id("bert"), make_member_id("anna")), elected_until_ms=AT_MS + 9
+    )
+    add_case("two accepts", "of one slot", "ok", *accepts)
+    add_case("two accepts of an elected teller", "it is none any more", "ok", *accepts, book=elected)
+    add_case("two drafts", "of one slot", "ok", make_block_proposal(1), make_block_proposal(2))
+    add_case("two finals", "of one slot", "ok", make_vote("final"), make_vote("final", "two"))
+    add_case("skip and final", "whoever signs final does not skip", "ok", make_vote("skip"), make_vote("final"))
+    add_case("final and skip", "in either order", "ok", make_vote("final"), make_vote("skip"))
+    add_case("accept and skip", "honest tellers do so", "bad_act", make_vote("accept"), make_vote("skip"))
+    add_case(
+        "accept and final", "of two pages: another kind", "bad_act", make_vote("accept"), make_vote("final", "two")
+    )
+    add_case("one accept twice", "no contradiction", "bad_act", accepts[0], accepts[0])
+    add_case("two slots", "no contradiction", "bad_act", make_vote("accept"), make_vote("accept", "two", 91))
+    add_case(
+        "two terms", "no contradiction", "bad_act", make_vote("accept"), make_vote("accept", "two", teller_epoch=1)
+    )
+    add_case("two tellers", "no contradiction", "bad_act", make_vote("accept"), make_vote("accept", "two", by="cleo"))
+    add_case(
+        "of the page's slot",
+        "the latest that there can be",
+        "ok",
+        make_vote("skip", slot=101),
+        make_vote("final", slot=101),
+    )
+    add_case(
+        "of a slot to come",
+        "it would stand in the way of others",
+        "bad_act",
+        make_vote("skip", slot=102),
+        make_vote("final", slot=102),
+    )
+    guilty = BASE_STATE.with_changes(replace(BASE_STATE.state.members[make_member_id("bert")], fault_slot=90))
+    add_case("on record already", "of the same slot", "bad_act", *accepts, book=guilty)
+    add_case("forged", "the second has another bit", "bad_signature", accepts[0], flip_bit(accepts[1], 0))
+    add_case(
+        "of one who has left", "no member", "not_member", make_vote("skip", by="hugo"), make_vote("final", by="hugo")
+    )
+    add_case(
+        "two proposals",
+        "no words of a teller",
+        "bad_act",
+        *[COOP.sign_statement("second", "bert", {"proposal": make_bytes(label, 32)}) for label in "ab"],
+    )
+    return vectors
+
+
+def build_expiry_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    gina = BASE_STATE.state.members[make_member_id("gina")]
+    waited_ms = gina.since_ms + 30 * DAY_MS
+
+    def add_case(name: str, description: str, at_ms: int, book: StateFixture = BASE_STATE) -> None:
+        add_block_vector(vectors, name, description, [], book=book, at_ms=at_ms)
+
+    add_case("nothing is due", "an empty page", AT_MS)
+    add_case("newcomer, a millisecond too early", "still waits", waited_ms - 1)
+    add_case("newcomer has waited", "has a vote, and is a teller", waited_ms)
+    young = StateFixture(VectorCoop(("anna",), time_ms=NOW_MS - 2 * DAY_MS)).with_changes(gina)
+    add_case("newcomer of a young co-op", "waits no longer than it was there without it", NOW_MS, young)
+    suspended = BASE_STATE.with_changes(
+        replace(BASE_STATE.state.members[make_member_id("bert")], suspended_until_ms=AT_MS)
+    )
+    add_case("suspended, a millisecond too early", "still", AT_MS - 1, suspended)
+    add_case("suspension is over", "at its last moment", AT_MS, suspended)
+    holders = (
+        (make_member_id("anna"), AT_MS),
+        (make_member_id("bert"), AT_MS + 1),
+        (make_member_id("hugo"), AT_MS + 1),
+    )
+    board = BASE_STATE.with_changes(
+        offices={"board": tuple(sorted(holders)), "chair": ((make_member_id("anna"), AT_MS),)}
+    )
+    add_case("terms are over", "and one holder has left the co-op", AT_MS, board)
+    elected = BASE_STATE.with_changes(elected=(make_member_id("bert"), make_member_id("anna")), elected_until_ms=AT_MS)
+    add_case("term of the tellers, a millisecond too early", "they stay", AT_MS - 1, elected)
+    add_case("term of the tellers is over", "none is elected any more", AT_MS, elected)
+    attestations = (
+        AttestationEntry(make_member_id("anna"), AT_MS),
+        AttestationEntry(make_member_id("bert"), AT_MS + 1),
+    )
+    jane = {(make_member_id("jane"), "local"): attestations, (make_member_id("jane"), "fair"): attestations[:1]}
+    add_case("attestations have expired", "and one has not", AT_MS, BASE_STATE.with_changes(attested=jane))
+    return vectors
+
+
+def build_action_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    add_block_vector(vectors, "unknown act", "poem", [{"act": "poem"}], "bad_act")
+    add_block_vector(vectors, "act without a name", "no act", [{}], "bad_act")
+    add_block_vector(vectors, "act with a number for a name", "no act", [{"act": 1}], "bad_act")
+    add_block_vector(vectors, "65 acts", "one too many", [{}] * 65, "out_of_range")
+    generators = (
+        build_admission_vectors,
+        build_attestation_vectors,
+        build_key_change_vectors,
+        build_membership_vectors,
+        build_evidence_vectors,
+        build_expiry_vectors,
+    )
+    return [*vectors, *(entry for generator in generators for entry in generator())]

@@ -1,0 +1,185 @@
+"""Vectors for valid and forged state proofs, verified from the co-op ID alone.
+
+See protocol/spec/consensus.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Any
+
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.governance import blocks as governance_blocks
+from coopnode.protocol.governance import state_proofs
+from coopnode.protocol.governance.blocks import FinalityCertificate
+from coopnode.protocol.governance.state import CoopState
+from coopnode.protocol.governance.state_proofs import MEMBER_PREFIX, TELLERS_KEY, StateProofStep
+from tests.conformance.vectors.builders import (
+    Vector,
+    get_slot,
+    make_bytes,
+    make_identity,
+    make_member_id,
+    make_vector,
+    share_value,
+)
+from tests.conformance.vectors.chain import ChainBuilder, get_member_name
+from tests.conformance.vectors.coop_builders import DAY_MS, FOUNDED_MS, VectorCoop
+
+FEE_KEY = b"policy/fee_bp"
+PEOPLE = ("anna", "bert", "cleo", "dora", "emil", "fred")
+
+
+class ProvableChain:
+    """A chain that keeps every state, so that a proof can be built for any block."""
+
+    def __init__(self, *founders: str) -> None:
+        self.coop = VectorCoop(founders, policy={"fee_bp": 150, "wait_ms": 0})
+        self.builder = ChainBuilder(self.coop)
+        self.builder.identities = self.coop.make_known_identities(*PEOPLE)
+        self.states: list[CoopState] = []
+
+    def add_block(self, *actions: dict[str, Any]) -> ProvableChain:
+        self.builder.add_block(*actions).finalize()
+        self.states.append(self.builder.state)
+        return self
+
+    def admit(self, name: str) -> ProvableChain:
+        """Add a block that admits a member invited by the first founder."""
+        by = self.coop.names[0]
+        fields = {"nonce": make_bytes(name, 16), "until_ms": FOUNDED_MS + DAY_MS, "uses": 1}
+        invitation = self.coop.sign_statement("invitation", by, fields)
+        application = {"invitation": get_slot(invitation), "name": name.title(), "log": [make_identity(name)]}
+        return self.add_block(
+            {
+                "act": "admit",
+                "invitation": invitation,
+                "application": self.coop.sign_statement("application", name, application),
+            }
+        )
+
+    def make_step(
+        self, number: int, *keys: bytes, signers: Iterable[str] = (), with_tellers: bool = False
+    ) -> StateProofStep:
+        """Return the proof step for a block. `with_tellers` adds the entries that prove its next tellers."""
+        certificate, state = (
+            governance_blocks.decode_certificate(self.builder.certificates[number]),
+            self.states[number],
+        )
+        if signers:
+            signer_ids = {make_member_id(name) for name in signers}
+            certificate = replace(
+                certificate, finals=tuple(item for item in certificate.finals if item.member_id in signer_ids)
+            )
+        teller_keys = [TELLERS_KEY, *(MEMBER_PREFIX + item for item in state.tellers)] if with_tellers else []
+        return StateProofStep(certificate, state_proofs.prove_entries(state, [*teller_keys, *keys]))
+
+    def encode_proof(self, steps: Iterable[StateProofStep], people: Iterable[str] = PEOPLE) -> bytes:
+        return state_proofs.encode_state_proof(self.coop.bundle, [make_identity(name) for name in people], steps)
+
+
+def build_state_proof_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    five = ProvableChain("anna", "bert", "cleo", "dora", "emil")
+    leave_statement = five.coop.sign_statement("leave", "emil", {"slot": 0, "why": ""})
+    five.add_block().add_block({"act": "leave", "statement": leave_statement}).add_block().add_block()
+    alone = ProvableChain("anna").admit("bert").admit("cleo").admit("dora").admit("emil").add_block()
+
+    def add_case(
+        name: str,
+        description: str,
+        steps: Iterable[StateProofStep] | bytes,
+        expect: str = "ok",
+        *,
+        source: ProvableChain = five,
+    ) -> None:
+        data = steps if type(steps) is bytes else source.encode_proof(steps)  # type: ignore[arg-type]
+        vectors.append(
+            make_vector(name, description, "extract", expect, data=data.hex(), coop=source.coop.coop_id.hex())
+        )
+
+    anna, nobody = MEMBER_PREFIX + make_member_id("anna"), MEMBER_PREFIX + make_bytes("nobody", 20)
+    fee = five.make_step(0, FEE_KEY)
+    add_case("no steps", "the charter's state is known whole", [])
+    add_case("one page", "the fee, a member, and somebody who is none", [five.make_step(0, FEE_KEY, anna, nobody)])
+    few = ("anna", "bert", "cleo", "dora")
+    add_case("four of five tellers", "a quorum", [five.make_step(0, FEE_KEY, signers=few)])
+    add_case("three of five tellers", "one too few", [five.make_step(0, FEE_KEY, signers=few[:3])], "not_enough_finals")
+    line = fee.entries[0]
+    forged = replace(fee, entries=(replace(line, value=encode([151, 0, FOUNDED_MS])),))
+    add_case("another fee", "the state has another line", [forged], "proof_mismatch")
+    denied = replace(fee, entries=(replace(line, value=None),))
+    add_case("the fee denied", "the leaf has its entry", [denied], "proof_mismatch")
+    moved = replace(fee, entries=five.make_step(3, anna).entries)
+    add_case("a line of another page", "it leads to another state", [moved], "proof_mismatch")
+
+    # Consecutive and skipped teller epochs.
+    change, later = five.make_step(1, with_tellers=True), five.make_step(3, FEE_KEY)
+    add_case("the next term", "the page that has changed the tellers names them", [change, later])
+    add_case("the next term, untold", "whose page that is, nothing says", [later], "wrong_slot")
+    four = five.make_step(3, FEE_KEY, with_tellers=True)
+    add_case("a term left out", "four of the five founders have signed, all four tellers of the day", [four])
+    add_case("back in the book", "only forward", [change, later, five.make_step(2, FEE_KEY)], "wrong_slot")
+    add_case("the same page again", "not back either", [change, later, five.make_step(3, anna)])
+    grown = alone.make_step(4, FEE_KEY, with_tellers=True)
+    add_case("four admissions left out", "the founder alone is known, and has signed", [grown], source=alone)
+    teller_names = [get_member_name(teller) for teller in alone.states[4].tellers]
+    others = alone.make_step(
+        4, FEE_KEY, with_tellers=True, signers=[teller for teller in teller_names if teller != "anna"]
+    )
+    add_case("without the founder", "four others are nobody yet", [others], "not_enough_finals", source=alone)
+    three = alone.make_step(
+        4, FEE_KEY, with_tellers=True, signers=["anna", *[teller for teller in teller_names if teller != "anna"][:2]]
+    )
+    description = "of the tellers of the day too few: the page may yet be dropped"
+    add_case("the founder and two more", description, [three], "not_enough_finals", source=alone)
+
+    # Certificates with several blocks.
+    blocks = [governance_blocks.decode_certificate(run).blocks[0] for run in five.builder.certificates]
+    finals = governance_blocks.decode_certificate(five.builder.certificates[3]).finals
+    through = StateProofStep(FinalityCertificate((blocks[2], blocks[3]), finals), five.make_step(2, FEE_KEY).entries)
+    add_case("finals of a later page", "make the pages before it official", [change, through])
+    gap = StateProofStep(FinalityCertificate((blocks[1], blocks[3]), finals), five.make_step(1, FEE_KEY).entries)
+    add_case("a page missing between", "each names the one before it", [change, gap], "wrong_parent")
+    add_case(
+        "finals of another page",
+        "they name it",
+        [replace(fee, certificate=FinalityCertificate((blocks[0],), finals))],
+        "wrong_slot",
+    )
+
+    # Signer identities.
+    add_case("without identities of newcomers", "the charter has those of the founders", five.encode_proof([fee], ()))
+    add_case(
+        "without identities",
+        "nobody of them counts",
+        alone.encode_proof([grown], ()),
+        "not_enough_finals",
+        source=alone,
+    )
+
+    # Reconvening.
+    three_founders = ProvableChain("anna", "bert", "cleo").add_block()
+    before = three_founders.states[0]
+    fields = {"parent": before.block_id, "said_ms": before.time_ms}
+    calls = [three_founders.coop.sign_statement("reconvene", name, fields) for name in ("anna", "bert")]
+    three_founders.builder.reconvene(*calls, after_ms=20 * DAY_MS).add_block().finalize()
+    run = governance_blocks.decode_certificate(three_founders.builder.certificates[1])
+    rows = tuple(sorted(before.rows()))
+    first_step, reconvened = three_founders.make_step(0), StateProofStep(run, parent_state=rows)
+    add_case("reconvened", "the run is judged whole", [first_step, reconvened], source=three_founders)
+    fewer = StateProofStep(run, parent_state=rows[1:])
+    add_case(
+        "reconvened, a line missing", "not the state before", [first_step, fewer], "wrong_state", source=three_founders
+    )
+    one_call = StateProofStep(replace(run, calls=run.calls[:1]), parent_state=rows)
+    description = "two of three are needed"
+    add_case("reconvened, one call", description, [first_step, one_call], "not_enough_finals", source=three_founders)
+
+    data = five.encode_proof([fee])
+    add_case("extract in the long form", "canonical", b"\xdc\x00\x04" + data[1:], "not_canonical")
+    add_case("extract of version 2", "not known", b"\x94\x02" + data[2:], "out_of_range")
+    add_case("extract of three items", "four are needed", encode([1, five.coop.bundle, []]), "wrong_shape")
+    share_value("charter of five", five.coop.bundle.hex())
+    return vectors

@@ -1,0 +1,138 @@
+"""Tests that both implementations pass all vectors, and that the files and spec tables are current."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.protocol import limits
+from coopnode.protocol.catalog import records
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.governance import statements
+from coopnode.protocol.p2p import messages
+from tests.conformance import adapters, reference
+from tests.conformance.vectors import builders, generate
+from tests.unit.protocol import reference_tally
+
+Vector = dict[str, Any]
+
+FILES: dict[str, dict[str, Any]] = {
+    path.stem: json.loads(path.read_text()) for path in generate.VECTORS_DIR.glob("*.json")
+}
+VECTORS: list[tuple[str, Vector]] = [
+    (name, {**vector, "in": builders.expand_shared(vector["in"], file["shared"]) if "shared" in file else vector["in"]})
+    for name, file in sorted(FILES.items())
+    for vector in file["vectors"]
+]
+README = generate.README.read_text()
+
+# Rejection reasons that cannot be derived from the input bytes alone, and what each depends on.
+STATEFUL_REASONS = {
+    RejectionReason.QUOTA: "how much the author has published within the last minutes",
+    RejectionReason.TOO_MANY: "how many questions this node has not yet answered",
+    RejectionReason.TIMED_OUT: "the clock",
+    RejectionReason.FORGED: "what this peer has sent before",
+    RejectionReason.BEING_COUNTED: "the clock, while the poll is counted",
+    RejectionReason.NOT_FOR_US: "whose relay this node is",
+}
+
+
+def format_case_id(case: tuple[str, Vector]) -> str:
+    return f"{case[0]}: {case[1]['name']}"
+
+
+def run_production(vector: Vector) -> tuple[str, Any]:
+    try:
+        return "ok", adapters.OPERATIONS[vector["op"]](vector["in"])
+    except ProtocolError as error:
+        return error.reason.value, None
+
+
+def run_naive(vector: Vector) -> tuple[str, Any]:
+    try:
+        return "ok", reference.OPERATIONS[vector["op"]](vector["in"])
+    except reference.RejectionError as rejection:
+        return rejection.reason, None
+
+
+@pytest.mark.parametrize("read", [run_production, run_naive])
+@pytest.mark.parametrize("case", VECTORS, ids=format_case_id)
+def test_implementation_gives_expected_verdict(
+    case: tuple[str, Vector], read: Callable[[Vector], tuple[str, Any]]
+) -> None:
+    vector = case[1]
+    assert read(vector) == (vector["expect"], vector.get("out"))
+
+
+def test_vector_files_match_generator_output() -> None:
+    generated = generate.render_files()
+    assert set(generated) == {generate.README, *generate.VECTORS_DIR.glob("*.json")}
+    changed = [path.name for path, text in generated.items() if path.read_text() != text]
+    assert not changed, f"run tests/conformance/vectors/generate.py: {changed}"
+
+
+def test_naive_implementation_is_independent() -> None:
+    allowed = r"tests\.vectors\.naive\b|tests\.protocol import naive_counts$"
+    forbidden = re.compile(rf"^\s*(from|import) (?!{allowed})(protocol|coopnode|msgpack|tests)\b.*", re.MULTILINE)
+    for path in [*Path(reference.__file__).parent.glob("*.py"), Path(reference_tally.__file__)]:
+        assert not forbidden.search(path.read_text()), path.name
+
+
+def test_every_stateless_rejection_reason_has_a_vector() -> None:
+    covered = {vector["expect"] for _, vector in VECTORS} - {"ok"}
+    assert covered == {reason.value for reason in RejectionReason} - {reason.value for reason in STATEFUL_REASONS}
+
+
+def test_every_kind_has_a_valid_vector() -> None:
+    valid = [(file, vector) for file, vector in VECTORS if vector["expect"] == "ok"]
+    kinds = {vector["out"]["kind"] for _, vector in valid if vector["op"] == "statement_read"}
+    assert kinds == set(statements.STATEMENT_SCHEMAS)
+    collections = {vector["in"]["collection"] for _, vector in valid if vector["op"] == "record"}
+    assert collections >= {records.LISTING, records.STOCK, records.PROFILE, records.STOREFRONT, records.POLICY}
+    assert {vector["out"]["number"] for _, vector in valid if vector["op"] == "message"} == set(messages.MESSAGE_TYPES)
+
+
+def test_operations_table_is_complete() -> None:
+    listed = re.findall(r"^\| `(\w+)` \| [0-9]", (generate.VECTORS_DIR / "README.md").read_text(), re.MULTILINE)
+    assert (
+        set(listed) == set(adapters.OPERATIONS) == set(reference.OPERATIONS) == {vector["op"] for _, vector in VECTORS}
+    )
+
+
+def read_spec_table(section: str) -> list[list[str]]:
+    """Return the rows of the first table in a section of the specification."""
+    part = README.split(f"{section}\n", 1)[1]
+    part = re.split(r"^##", part, maxsplit=1, flags=re.MULTILINE)[0]
+    rows = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in part.splitlines() if line[:1] == "|"]
+    return rows[2:]
+
+
+def test_spec_lists_every_limit() -> None:
+    documented = {row[0].strip("| "): int(row[1]) for row in read_spec_table("### 1.3 Limits")}
+    assert documented == {name: value for name, value in vars(limits).items() if name.isupper()}
+
+
+def test_spec_lists_every_rejection_reason() -> None:
+    rows = read_spec_table("## 12 Reasons")
+    assert [row[0].strip("`| ") for row in rows] == [reason.value for reason in RejectionReason]
+    headings = set(re.findall(r"^##+ ([0-9.]+) ", README, re.MULTILINE))
+    assert {row[2] for row in rows} <= headings
+
+
+def test_spec_lists_every_message() -> None:
+    rows = [row for row in read_spec_table("### 9.3 Messages") if row[0].strip("| ").isdigit()]
+    assert {int(row[0].strip("| ")): row[1] for row in rows} == {
+        number: getattr(kind, "__name__", "") for number, kind in messages.MESSAGE_TYPES.items()
+    }
+
+
+def test_docstrings_cite_existing_sections() -> None:
+    headings = set(re.findall(r"^##+ ([0-9.]+) ", README, re.MULTILINE))
+    for path in (generate.ROOT / "coopnode" / "protocol").rglob("*.py"):
+        cited = re.findall(r"(?:[Ss]pec|[Ss]pecification, sections?) ([0-9]+(?:\.[0-9]+)*)", path.read_text())
+        assert set(cited) <= headings, path.name

@@ -1,0 +1,495 @@
+"""Vectors for wire messages, set reconciliation, handshakes and invitation strings.
+
+See protocol/spec/gossip.md.
+"""
+
+from __future__ import annotations
+
+import base64
+from typing import Any
+
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.encoding import encode
+from coopnode.protocol.p2p import messages, reconciliation
+from tests.conformance.adapters.core import ids_from_input
+from tests.conformance.vectors.builders import (
+    COOP,
+    Vector,
+    flip_bit,
+    make_bytes,
+    make_chunk,
+    make_head,
+    make_identity,
+    make_key_change,
+    make_member_id,
+    make_records,
+    make_seed,
+    make_statement,
+    make_vector,
+    sort_by_key_hash,
+    to_hex_list,
+)
+from tests.conformance.vectors.objects import SIGNED_INVITATION, STATEMENT_FIELDS
+
+
+def build_wire_message_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+    a_head, a_statement = make_head(), make_statement("ballot", "anna", STATEMENT_FIELDS["ballot"])
+    id_, hash_ = make_bytes("store", 8), make_bytes("frontier", 32)
+    chunk = make_chunk(sort_by_key_hash(make_records(2)))
+    node = [[1, 2, hash_]] * 16
+    rows: dict[str, list[Any]] = {
+        "Hello": [1, 1, COOP, make_member_id("anna"), id_, hash_, [make_identity("anna")]],
+        "Proof": [2, a_head[:64]],
+        "Status": [10, 1, COOP, id_, [a_head]],
+        "Put": [11, [a_head], [a_statement], [make_identity("anna")]],
+        "Since": [12, 1, id_, 77, hash_],
+        "News": [13, 1, id_, 80, False, True, [a_head], [a_statement], []],
+        "GetOps": [14, 2, make_member_id("anna"), 0, 0, 1],
+        "Ops": [15, 2, a_head, [[5, [["listing", chunk]]]]],
+        "WalkTrie": [16, 3, make_member_id("anna"), 0, hash_, "listing", ["", "0a"]],
+        "Nodes": [17, 3, None, b"", [["", 0, node], ["0a", 1, chunk]]],
+        "GetPages": [18, 4, 0],
+        "Pages": [19, 4, False, [a_statement], [make_identity("anna")]],
+        "Ping": [20, 2**64 - 1],
+        "Pong": [21, 0],
+        "Twin": [22, id_],
+        "Bye": [23, "leaving", ""],
+        "Reconcile": [24, 5, hash_[:16], [[b"\x01", 0, None], [b"\x01\x02", 1, hash_[:16]], [b"", 2, id_ * 2]]],
+        "Reconciled": [25, 5, id_, 80, [[b"\x01", 1, hash_[:16]], [b"\x02", 2, hash_], [b"", 3, [hash_, id_]]]],
+        "GetItems": [26, 6, [hash_]],
+        "Items": [27, 6, [a_head], [a_statement], [make_identity("anna")]],
+        "Have": [28, id_ * 2],
+        "Graft": [29, id_],
+        "Prune": [30],
+        "Busy": [31, 6, 250],
+    }
+
+    def add_case(name: str, description: str, row: Any, expect: str = "ok") -> None:
+        data = row if type(row) is bytes else encode(row)
+        vectors.append(make_vector(name, description, "message", expect, data=data.hex()))
+
+    for name, row in rows.items():
+        add_case(name, "a good one", row)
+        add_case(f"{name}, one item less", "exactly its items", row[:-1], "wrong_shape")
+        add_case(f"{name}, one item more", "exactly its items", [*row, None], "wrong_shape")
+        for index in range(1, len(row)):
+            add_case(f"{name}, item {index}", "of another type", [*row[:index], {}, *row[index + 1 :]], "wrong_shape")
+
+    def add_field_case(name: str, index: int, value: Any, expect: str, description: str = "beyond its bound") -> None:
+        row = rows[name]
+        add_case(f"{name}, {description}, {index}", description, [*row[:index], value, *row[index + 1 :]], expect)
+
+    add_field_case("Hello", 1, 256, "out_of_range")
+    add_field_case("Hello", 2, bytes(31), "wrong_shape", "too short")
+    add_field_case("Hello", 6, [], "out_of_range")
+    add_field_case("Hello", 6, [bytes(64)], "out_of_range", "item too short")
+    add_field_case("Hello", 6, [bytes(65)] * 257, "out_of_range", "too many")
+    add_field_case("Proof", 1, bytes(63), "wrong_shape", "too short")
+    add_field_case("Status", 1, -1, "out_of_range")
+    add_field_case("Status", 4, [a_head] * 17, "out_of_range")
+    status = rows["Status"]
+    for word in ("full", "scoped", "light", "a later word"):
+        add_case(f"Status, {word}", "says how much its node keeps", [*status, word])
+    add_case("Status, no word", "empty", [*status, ""], "out_of_range")
+    add_case("Status, long word", "17 bytes", [*status, "a" * 17], "out_of_range")
+    add_case("Status, two items more", "at most one", [*status, "full", None], "wrong_shape")
+    add_case("Twin, shown", "with what it has signed", [*rows["Twin"], bytes(320)])
+    add_case("Twin, too much shown", "a byte more", [*rows["Twin"], bytes(321)], "out_of_range")
+    add_case("Twin, two items more", "at most one", [*rows["Twin"], b"", None], "wrong_shape")
+    add_field_case("Put", 1, [bytes(65)] * 1001, "out_of_range")
+    add_field_case("Put", 1, [bytes(577)], "out_of_range", "item too long")
+    add_field_case("Put", 2, [bytes(64)], "out_of_range", "item too short")
+    add_field_case("Put", 2, [bytes(16448)], "ok", "item as long as may be")
+    add_field_case("Put", 2, [bytes(16449)], "out_of_range", "item too long")
+    add_field_case("Since", 1, 2**32, "out_of_range")
+    add_field_case("Since", 1, True, "wrong_shape", "true is no number")
+    add_field_case("News", 4, 0, "wrong_shape", "0 is not false")
+    add_field_case("GetOps", 3, 16, "out_of_range")
+    add_field_case("Ops", 2, None, "ok", "no head")
+    add_field_case("Ops", 3, [], "ok", "no segments")
+    add_field_case("Ops", 3, [[5, []]], "out_of_range", "segment without lists")
+    add_field_case("Ops", 3, [[5, [["", chunk]]]], "out_of_range", "no collection")
+    add_field_case("Ops", 3, [[5, [["listing", b""]]]], "out_of_range", "empty body")
+    add_field_case("WalkTrie", 5, "", "ok", "the state")
+    add_field_case("WalkTrie", 5, "a" * 33, "out_of_range")
+    add_field_case("WalkTrie", 6, ["0A"], "wrong_shape", "upper-case prefix")
+    add_field_case("WalkTrie", 6, ["0" * 65], "wrong_shape", "prefix too long")
+    add_field_case("WalkTrie", 6, ["0"] * 257, "out_of_range")
+    add_field_case("Nodes", 2, a_head, "ok", "with a head")
+    add_field_case("Nodes", 3, bytes(4097), "out_of_range")
+    add_field_case("Nodes", 4, [["", 2, chunk]], "out_of_range", "form 2")
+    add_field_case("Nodes", 4, [["", False, node]], "wrong_shape", "form false")
+    add_field_case("Nodes", 4, [["", 0, node[:15]]], "out_of_range", "fifteen children")
+    add_field_case("Nodes", 4, [["", 0]], "wrong_shape", "two items")
+    add_field_case("Nodes", 4, [["", 0, [[1, 2, bytes(31)]] * 16]], "wrong_shape", "short hash")
+    add_field_case("Pages", 3, [b""], "out_of_range", "empty page")
+    add_field_case("Bye", 1, "", "out_of_range", "no reason")
+    add_field_case("Bye", 1, "a" * 41, "out_of_range")
+    add_field_case("Bye", 2, "a\x1b[2J", "out_of_range", "control character")
+    add_field_case("Bye", 2, "a" * 501, "out_of_range")
+    add_field_case("Reconcile", 2, bytes(15), "wrong_shape", "salt too short")
+    add_field_case("Reconcile", 3, [], "out_of_range", "no ranges")
+    add_field_case(
+        "Reconcile", 3, [[bytes([number // 256, number % 256]), 0, None] for number in range(4097)], "out_of_range"
+    )
+    add_field_case("Reconcile", 3, [[bytes(9), 0, None]], "out_of_range", "bound too long")
+    add_field_case("Reconcile", 3, [[b"", 0]], "wrong_shape", "two items")
+    add_field_case("Reconcile", 3, [[b"", 3, [b"", b""]]], "out_of_range", "mode of an answer")
+    add_field_case("Reconcile", 3, [[b"", False, None]], "wrong_shape", "mode false")
+    add_field_case("Reconcile", 3, [[b"", 0, b""]], "wrong_shape", "skipped with a payload")
+    add_field_case("Reconcile", 3, [[b"", 1, bytes(15)]], "wrong_shape", "short fingerprint")
+    add_field_case("Reconcile", 3, [[b"", 2, b""]], "ok", "no names")
+    add_field_case("Reconcile", 3, [[b"", 2, bytes(9)]], "wrong_shape", "a name and a byte")
+    add_field_case("Reconcile", 3, [[b"", 2, bytes(8 * 33)]], "out_of_range", "too many names")
+    add_field_case("Reconcile", 3, [[b"\x02", 0, None], [b"\x02", 0, None]], "out_of_range", "equal bounds")
+    add_field_case("Reconcile", 3, [[b"\x02", 0, None], [b"\x01\xff", 0, None]], "out_of_range", "bounds descend")
+    add_field_case("Reconcile", 3, [[b"", 0, None], [b"\x01", 0, None]], "out_of_range", "end before the end")
+    add_field_case("Reconcile", 3, [[b"", 0, None], [b"", 0, None]], "out_of_range", "two ends")
+    add_field_case("Reconcile", 3, [[b"\x01", 0, None], [b"\x01\x00", 0, None]], "ok", "a beginning comes first")
+    add_field_case("Reconciled", 4, [[b"", 2, bytes(31)]], "wrong_shape", "short id")
+    add_field_case("Reconciled", 4, [[b"", 2, bytes(32 * 1001)]], "out_of_range", "too many ids")
+    add_field_case("Reconciled", 4, [[b"", 3, [b"", b""]]], "ok", "no difference")
+    add_field_case("Reconciled", 4, [[b"", 3, [b""]]], "wrong_shape", "no needs")
+    add_field_case("Reconciled", 4, [[b"", 3, [bytes(33), b""]]], "wrong_shape", "an id and a byte")
+    add_field_case("Reconciled", 4, [[b"", 3, [b"", bytes(8 * 33)]]], "out_of_range", "too many needs")
+    add_field_case("Reconciled", 4, [[b"", 4, None]], "out_of_range", "mode 4")
+    add_field_case("GetItems", 2, [], "out_of_range", "no ids")
+    add_field_case("GetItems", 2, [hash_] * 1001, "out_of_range")
+    add_field_case("Items", 1, 2**32, "out_of_range")
+    add_field_case("Items", 2, [bytes(65)] * 1001, "out_of_range")
+    add_field_case("Have", 1, b"", "ok", "no names")
+    add_field_case("Have", 1, bytes(9), "wrong_shape", "a name and a byte")
+    add_field_case("Have", 1, bytes(8 * 1000), "ok", "as many as there may be")
+    add_field_case("Have", 1, bytes(8 * 1001), "out_of_range")
+    add_field_case("Graft", 1, b"", "ok", "no names")
+    add_field_case("Graft", 1, bytes(8 * 1001), "out_of_range")
+    add_field_case("Busy", 1, 2**32, "out_of_range")
+    add_field_case("Busy", 2, 0, "out_of_range", "no time")
+    add_field_case("Busy", 2, 60_000, "ok", "as long as may be")
+    add_field_case("Busy", 2, 60_001, "out_of_range")
+    add_case("loose", "messages need not be canonical", bytes.fromhex("dc0002cc14cf0000000000000001"))
+    add_case("number 3", "not known", [3, 1], "unknown_kind")
+    add_case("number -1", "not known", [-1], "unknown_kind")
+    add_case("a map", "a list is needed", {}, "wrong_shape")
+    add_case("empty list", "a number is needed", [], "wrong_shape")
+    add_case("text for a number", "a number is needed", ["ping", 1], "wrong_shape")
+    add_case("true for a number", "a number is needed", [True, 1], "wrong_shape")
+    add_case("no bytes", "nothing", b"", "truncated")
+    add_case("two messages", "one a frame", encode([20, 1]) * 2, "trailing")
+    add_case("cut", "the end is missing", encode([20, 1])[:-1], "truncated")
+    add_case("reserved", "c1", b"\xc1", "malformed")
+    vectors.append(make_vector("very deep", "2000 lists", "message", "too_deep", data="91*2000 c0"))
+    vectors.append(make_vector("too large", "a byte more than 2 MiB", "message", "too_large", data="00*2097153"))
+    return vectors
+
+
+def build_reconciliation_vectors() -> list[Vector]:
+    """Return one full exchange from both sides, then partial and dishonest responses."""
+    vectors: list[Vector] = []
+    salt = make_bytes("salt", 16)
+    initiator, peer = [[0, 600], [900, 903]], [[3, 600], [700, 704]]
+
+    def expand_ids(ranges: list[list[int]]) -> list[bytes]:
+        return ids_from_input({"ids": ranges})
+
+    def make_response(question: messages.ReconcileRequest, id_ranges: list[list[int]] = peer) -> bytes:
+        return messages.encode_wire_message(
+            reconciliation.build_reconcile_response(expand_ids(id_ranges), question, make_bytes("store", 8), 80)
+        )
+
+    def add_initiator_case(
+        name: str, description: str, id_ranges: list[list[int]], answers: list[bytes], expect: str = "ok"
+    ) -> None:
+        encoded = [response.hex() for response in answers]
+        vectors.append(
+            make_vector(name, description, "reconcile_ask", expect, ids=id_ranges, salt=salt.hex(), answers=encoded)
+        )
+
+    def add_responder_case(
+        name: str, description: str, id_ranges: list[list[int]], question: messages.ReconcileRequest
+    ) -> None:
+        data = messages.encode_wire_message(question).hex()
+        vectors.append(make_vector(name, description, "reconcile_answer", ids=id_ranges, question=data))
+
+    def encode_response(*ranges: list[Any]) -> bytes:
+        return encode([25, 1, make_bytes("store", 8), 80, list(ranges)])
+
+    reconciler = reconciliation.SetReconciler(expand_ids(initiator), salt)
+    answers: list[bytes] = []
+    add_initiator_case("first question", "the fingerprints of 16 parts", initiator, [])
+    while not reconciler.is_done:
+        (question,) = reconciler.next_requests()
+        number = len(answers) + 1
+        add_responder_case(f"answer {number}", "what differs is split or listed", peer, question)
+        answers.append(make_response(question))
+        answer = messages.decode_wire_message(answers[-1])
+        assert isinstance(answer, messages.ReconcileResponse)
+        reconciler.receive(question, answer)
+        add_initiator_case(f"after answer {number}", "what is known by then", initiator, answers)
+    (question,) = reconciliation.SetReconciler(expand_ids(initiator), salt).next_requests()
+    add_responder_case("equal", "one range says it all", initiator, question)
+    add_responder_case("few here", "all ids of a range are listed", [[0, 20]], question)
+    add_responder_case("none here", "empty lists", [], question)
+    few = reconciliation.SetReconciler(expand_ids([[0, 5]]), salt).next_requests()[0]
+    add_initiator_case("few", "are listed at once", [[0, 5]], [make_response(few)])
+    add_responder_case("few asked", "have and need", [[1, 9]], few)
+    add_responder_case("few asked of many", "more than 1000 are split", [[0, 1100]], few)
+    add_initiator_case(
+        "nothing",
+        "all is lacking",
+        [],
+        [make_response(reconciliation.SetReconciler([], salt).next_requests()[0], [[0, 3]])],
+    )
+    add_initiator_case("all ids of a range", "both directions", initiator, [make_response(question, [[20, 40]])])
+    first_bound = question.ranges[0][0]
+    add_initiator_case("cut short", "the rest is asked again", initiator, [encode_response([first_bound, 0, None])])
+    add_initiator_case(
+        "cut within a range", "the rest of it is asked again", [[0, 5]], [encode_response([b"\x80", 0, None])]
+    )
+    add_initiator_case(
+        "not asked", "two ranges in one row", initiator, [encode_response([b"", 1, bytes(16)])], "unasked"
+    )
+    add_initiator_case(
+        "answers nothing",
+        "ends where it should begin",
+        initiator,
+        [answers[0], encode_response([b"\x00", 0, None])],
+        "unasked",
+    )
+    add_initiator_case(
+        "id out of its range",
+        "another range's",
+        [[0, 5]],
+        [encode_response([b"\x00", 2, expand_ids([[7, 8]])[0]], [b"", 0, None])],
+        "unasked",
+    )
+    add_initiator_case(
+        "needs what is not here", "not listed", [[0, 5]], [encode_response([b"", 3, [b"", bytes(8)]])], "unasked"
+    )
+    return vectors
+
+
+def make_hello(name: str, **changes: Any) -> bytes:
+    row = {
+        "number": 1,
+        "version": 1,
+        "coop": COOP,
+        "member": make_member_id(name),
+        "instance": make_bytes(f"{name} instance", 8),
+        "nonce": make_bytes(f"{name} nonce", 32),
+        "log": [make_identity(name)],
+    }
+    return encode(list({**row, **changes}.values()))
+
+
+def make_transcript(speaker: str, dialer: str, listener: str) -> bytes:
+    sides = [
+        [make_member_id(name), make_bytes(f"{name} instance", 8), make_bytes(f"{name} nonce", 32)]
+        for name in (dialer, listener)
+    ]
+    return encode([speaker, *sides])
+
+
+def make_proof(by: str, body: bytes, domain: str = "link", coop: bytes = COOP) -> bytes:
+    return encode([2, signing.sign_object(domain, coop, body, make_seed(by)).signature])
+
+
+def build_session_vectors() -> list[Vector]:
+    vectors: list[Vector] = []
+
+    def add_case(
+        name: str, description: str, receive: list[bytes], expect: str = "ok", role: str = "dialer", **more: Any
+    ) -> None:
+        inputs = {
+            **more,
+            "role": role,
+            "coop": COOP.hex(),
+            "seed": make_seed("anna key 0").hex(),
+            "log": [make_identity("anna").hex()],
+            "instance": make_bytes("anna instance", 8).hex(),
+            "nonce": make_bytes("anna nonce", 32).hex(),
+            "receive": to_hex_list(receive),
+        }
+        vectors.append(make_vector(name, description, "session", expect, **inputs))
+
+    vectors.append(
+        make_vector(
+            "transcript",
+            "what either side signs",
+            "transcript",
+            dialer=make_hello("anna").hex(),
+            listener=make_hello("bert").hex(),
+        )
+    )
+    as_dialer, as_listener = make_transcript("listener", "anna", "bert"), make_transcript("dialer", "bert", "anna")
+    dialer_proof, listener_proof = make_proof("bert key 0", as_dialer), make_proof("bert key 0", as_listener)
+    ping, bye = encode([20, 7]), encode([23, "leaving", ""])
+    add_case("dialer", "the whole handshake", [make_hello("bert"), dialer_proof])
+    add_case("listener", "the whole handshake", [make_hello("bert"), listener_proof], role="listener")
+    add_case("dialer, nothing yet", "a dialer speaks first", [])
+    add_case("listener, nothing yet", "a listener waits", [], role="listener")
+    add_case("half way", "the proof is still to come", [make_hello("bert")])
+    add_case("ping", "answered at once", [make_hello("bert"), dialer_proof, ping])
+    add_case("bye", "in any state", [bye])
+    add_case("after bye", "what comes is ignored", [make_hello("bert"), bye, dialer_proof])
+    add_case("news", "a message of an open session", [make_hello("bert"), dialer_proof, encode([11, [], [], []])])
+    bert = make_identity("bert")
+    rotated = make_key_change("bert", bert, "bert rotation 1")
+    log = [bert, rotated]
+    add_case(
+        "after a key change",
+        "the current key proves",
+        [make_hello("bert", log=log), make_proof("bert key 1", as_dialer)],
+    )
+    add_case("old key", "the current key proves", [make_hello("bert", log=log), dialer_proof], "bad_signature")
+    add_case(
+        "proof for the other role",
+        "sent back to us",
+        [make_hello("bert"), make_proof("bert key 0", make_transcript("dialer", "anna", "bert"))],
+        "bad_signature",
+    )
+    add_case("proof of the other direction", "bert had dialled", [make_hello("bert"), listener_proof], "bad_signature")
+    add_case(
+        "proof by another",
+        "not the key of the identity",
+        [make_hello("bert"), make_proof("cleo key 0", as_dialer)],
+        "bad_signature",
+    )
+    add_case(
+        "proof of another kind",
+        "signed as head",
+        [make_hello("bert"), make_proof("bert key 0", as_dialer, "head")],
+        "bad_signature",
+    )
+    add_case(
+        "proof of another co-op",
+        "signed for it",
+        [make_hello("bert"), make_proof("bert key 0", as_dialer, coop=make_bytes("other", 32))],
+        "bad_signature",
+    )
+    add_case("version 2", "not known", [make_hello("bert", version=2)], "wrong_version")
+    add_case("another co-op", "not ours", [make_hello("bert", coop=make_bytes("other", 32))], "wrong_coop")
+    add_case(
+        "same instance",
+        "we have called ourselves",
+        [make_hello("bert", instance=make_bytes("anna instance", 8))],
+        "same_node",
+    )
+    add_case(
+        "same nonce", "we are being mirrored", [make_hello("bert", nonce=make_bytes("anna nonce", 32))], "same_node"
+    )
+    add_case(
+        "another member's log",
+        "the log gives another id",
+        [make_hello("bert", log=[make_identity("cleo")])],
+        "not_successor",
+    )
+    add_case(
+        "log with another's first",
+        "the id in the hello chooses",
+        [make_hello("bert", log=[make_identity("cleo"), bert]), dialer_proof],
+    )
+    add_case(
+        "log with another's first, turned",
+        "any order",
+        [make_hello("bert", log=[bert, make_identity("cleo")]), dialer_proof],
+    )
+    add_case(
+        "log without a beginning",
+        "the first statement is missing",
+        [make_hello("bert", log=[rotated])],
+        "not_successor",
+    )
+    add_case(
+        "log with a bad signature",
+        "a statement is forged",
+        [make_hello("bert", log=[flip_bit(bert, 0)])],
+        "bad_signature",
+    )
+    add_case("proof before hello", "hello comes first", [dialer_proof], "out_of_turn")
+    add_case("ping before hello", "hello comes first", [ping], "out_of_turn")
+    add_case("hello twice", "once a session", [make_hello("bert"), make_hello("bert")], "out_of_turn")
+    add_case("ping before proof", "not yet open", [make_hello("bert"), ping], "out_of_turn")
+    add_case("proof twice", "once a session", [make_hello("bert"), dialer_proof, dialer_proof], "out_of_turn")
+    add_case(
+        "answer without question",
+        "nobody asked",
+        [make_hello("bert"), dialer_proof, encode([19, 1, False, [], []])],
+        "unasked",
+    )
+    asks = to_hex_list([encode([18, 1, 7]), encode([14, 2, make_member_id("bert"), 0, 0, 1])])
+    blocks, ops = encode([19, 1, False, [], []]), encode([15, 2, None, []])
+
+    def add_response_case(name: str, description: str, answers: list[bytes], expect: str = "ok", **more: Any) -> None:
+        add_case(name, description, [make_hello("bert"), dialer_proof, *answers], expect, asks=asks, **more)
+
+    add_response_case("answers", "in any order", [ops, blocks])
+    add_response_case("answer twice", "it counts once", [blocks, blocks], "unasked")
+    add_response_case("answer of another kind", "pages for operations", [encode([19, 2, False, [], []])], "unasked")
+    add_response_case("answer to question 3", "nobody asked it", [encode([19, 3, False, [], []])], "unasked")
+    add_response_case("late answers", "to questions given up: ignored", [ops, blocks, ping], late=True)
+    add_response_case("late answer twice", "it is ignored once", [blocks, blocks], "unasked", late=True)
+    add_response_case(
+        "late answer of another kind", "pages for operations", [encode([19, 2, False, [], []])], "unasked", late=True
+    )
+    add_response_case(
+        "late answer to question 3", "nobody asked it", [encode([19, 3, False, [], []])], "unasked", late=True
+    )
+    add_case("unknown message", "number 99", [make_hello("bert"), dialer_proof, encode([99])], "unknown_kind")
+    return vectors
+
+
+def build_invitation_vectors() -> list[Vector]:
+    def encode_invitation(row: Any) -> str:
+        data = row if type(row) is bytes else encode(row)
+        return "coopnode:" + base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+    def make_case(name: str, description: str, encoded: str, expect: str = "ok") -> Vector:
+        return make_vector(name, description, "invitation", expect, text=encoded)
+
+    row = [1, COOP, SIGNED_INVITATION, ["https://bert.example"]]
+    good = encode_invitation(row)
+    longer = next(
+        encode_invitation([1, COOP, SIGNED_INVITATION, ["a" * n]])
+        for n in range(1, 9)
+        if len(encode_invitation([1, COOP, SIGNED_INVITATION, ["a" * n]])[9:]) % 4 == 2
+    )
+    alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+    bits_set = longer[:-1] + alphabet[alphabet.index(longer[-1]) + 1]
+    return [
+        make_case("invitation", "one line", good),
+        make_case(
+            "broken lines",
+            "mail puts white space in",
+            "  " + "\r\n".join(good[i : i + 60] for i in range(0, len(good), 60)) + "\n",
+        ),
+        make_case("no endpoints", "may be empty", encode_invitation([*row[:3], []])),
+        make_case("another scheme", "not ours", good.replace("coopnode", "http"), "malformed"),
+        make_case("nothing", "empty", "", "malformed"),
+        make_case("cut letter", "a number of letters that base64 has not", longer[:-1], "malformed"),
+        make_case("not base64", "an exclamation mark", good[:20] + "!" + good[21:], "malformed"),
+        make_case("too long", "more than 65536 characters", "coopnode:" + "A" * 65536, "malformed"),
+        make_case("padding", "written without", longer + "==", "not_canonical"),
+        make_case("loose bits", "set behind the last byte", bits_set, "not_canonical"),
+        make_case("cut row", "the end is missing", encode_invitation(encode(row)[:-3]), "truncated"),
+        make_case("version 2", "1 is the only one", encode_invitation([2, *row[1:]]), "out_of_range"),
+        make_case("short co-op id", "32 bytes", encode_invitation([1, COOP[:31], *row[2:]]), "wrong_shape"),
+        make_case(
+            "ballot inside",
+            "an invitation is needed",
+            encode_invitation([1, COOP, make_statement("ballot", "anna", STATEMENT_FIELDS["ballot"]), []]),
+            "unknown_kind",
+        ),
+        make_case(
+            "statement as long as may be",
+            "16448 bytes of no sense",
+            encode_invitation([1, COOP, bytes(16448), []]),
+            "trailing",
+        ),
+        make_case("statement too long", "16449 bytes", encode_invitation([1, COOP, bytes(16449), []]), "out_of_range"),
+        make_case("nine endpoints", "8 at most", encode_invitation([*row[:3], ["https://a"] * 9]), "out_of_range"),
+        make_case(
+            "row in the long form", "canonical", encode_invitation(b"\xdc\x00\x04" + encode(row)[1:]), "not_canonical"
+        ),
+    ]

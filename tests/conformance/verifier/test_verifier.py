@@ -1,0 +1,145 @@
+"""Run the browser verifier, an independent implementation of the specification, under Node.js.
+
+Both WebCrypto and the verifier's fallback signature code are tested.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.protocol.governance import block_validation
+from coopnode.protocol.governance.statements import RECONVENE
+from coopnode.protocol.messaging.messages import make_party_id
+from tests.unit.core.consensus import test_state_proofs
+from tests.unit.protocol.builders import make_member
+from tests.unit.protocol.goal_rooms.test_testimonial import ANNA, BERT, make_proof, make_testimonial
+from tests.unit.protocol.governance import test_state_proofs as governance_test_state_proofs
+from tests.unit.protocol.offer_cases import OfferCase, offer_cases
+
+HERE = Path(__file__).resolve().parent
+VECTORS = HERE.parents[2] / "protocol" / "vectors"
+CRYPTO_BACKENDS = ("browser", "own")
+""""browser" is WebCrypto, used over HTTPS; "own" is the fallback used over plain HTTP."""
+
+
+def run_script(script: str, backend: str, *arguments: str, stdin: str = "") -> Any:
+    """Run a script under Node.js and return its parsed JSON output."""
+    node = shutil.which("node")
+    if node is None:
+        pytest.skip("the page for buyers is JavaScript: install Node.js (Debian: apt install nodejs)")
+    command = [node, str(HERE / script), backend, *arguments]
+    process = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=120, check=False)
+    assert process.returncode == 0, process.stderr
+    return json.loads(process.stdout)
+
+
+found = test_state_proofs.create_chain
+"""Fixture that builds stored chains and their state proofs."""
+
+
+@cache
+def run_vectors(backend: str) -> Any:
+    return run_script("run_vectors.mjs", backend, str(VECTORS))
+
+
+MIN_VECTOR_COUNTS = {
+    "encoding": {"decode": 78},
+    "extracts": {"extract": 26},
+    "heads": {"head_read": 28, "head_replaces": 7, "head_tie": 2, "head_now": 3},
+    "identity": {"identity_read": 23, "identity_follows": 7, "identity_fold": 25, "head_verify": 10},
+    "keys": {"verify": 35},
+    "minutes": {"genesis": 49},
+    "proofs": {"proof": 26, "proved": 17},
+    "records": {"record": 127},
+    "signing": {"signed": 52},
+    "statements": {"statement_read": 31},
+    "trie": {"trie": 7, "state": 2},
+}
+"""File -> operation -> minimum number of vectors run, so that none is silently skipped."""
+
+
+@pytest.mark.parametrize("backend", CRYPTO_BACKENDS)
+@pytest.mark.parametrize("file", MIN_VECTOR_COUNTS)
+def test_verifier_passes_vectors(file: str, backend: str) -> None:
+    report = run_vectors(backend)[file]
+    assert report["failed"] == []
+    assert report["native"] is (backend == "browser")
+    assert {
+        op: report["ops"].get(op, 0) >= minimum for op, minimum in MIN_VECTOR_COUNTS[file].items()
+    } == dict.fromkeys(MIN_VECTOR_COUNTS[file], True)
+
+
+@cache
+def run_listing_proofs(backend: str) -> Any:
+    offers = [{"data": case.data.hex(), "coop": case.coop_id.hex()} for case in offer_cases()]
+    return run_script("run_offers.mjs", backend, stdin=json.dumps(offers))
+
+
+@pytest.mark.parametrize("backend", CRYPTO_BACKENDS)
+@pytest.mark.parametrize("case", offer_cases(), ids=lambda case: case.name)
+def test_verifier_agrees_on_listing_proofs(case: OfferCase, backend: str) -> None:
+    result = run_listing_proofs(backend)[offer_cases().index(case)]
+    assert result["verdict"] == (case.expect.value if case.expect else "yes")
+    assert result["mark"] == ("no" if case.expect or case.name == "no such article" else "yes")
+
+
+@pytest.mark.parametrize("backend", CRYPTO_BACKENDS)
+def test_verifier_agrees_on_testimonials(backend: str) -> None:
+    chain = governance_test_state_proofs.make_chain(3, 1)
+    chain.commit_block()
+    good = make_testimonial(coop_id=chain.coop_id)
+    by_guest = make_testimonial(
+        coop_id=chain.coop_id, buyer=make_party_id(ANNA.member_id, 1), text="", minutes=0, measures=[]
+    )
+    examples = [
+        (make_proof(chain, good), "yes"),
+        (make_proof(chain, by_guest), "yes"),
+        (make_proof(chain, make_testimonial(BERT, chain.coop_id)), "bad_signature"),
+        (make_proof(chain, good, BERT), "proof_mismatch"),
+        (make_proof(chain, good)[:-1], "truncated"),
+    ]
+    rows = [{"data": data.hex(), "coop": chain.coop_id.hex()} for data, _ in examples]
+    results = run_script("run_offers.mjs", backend, stdin=json.dumps(rows))
+    assert [result["verdict"] for result in results] == [expected for _, expected in examples]
+    assert [result["mark"] for result in results] == ["yes", "yes", "no", "no", "no"]
+    shown, guest = results[0]["offer"], results[1]
+    assert (shown["title"], shown["price"]) == ("\u2068Half the energy bill\u2069", "Reached")
+    assert "Electricity: 900 → 430.5 kWh" in shown["stock"]
+    assert "10 h of help" in shown["stock"]
+    assert guest["checks"][0]["text"].startswith(f"A guest of member {ANNA.member_id.hex()[:12]} has signed this on")
+
+
+def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, found: Any) -> None:
+    """The verifier does not execute actions, so it needs more state entries than a node does."""
+    chain = found(5)
+    vectors: list[dict[str, Any]] = []
+
+    def add_vector() -> None:
+        expected = {"slot": chain.check().slot, "time_ms": chain.roster.time_ms}
+        inputs = {"data": chain.extract().hex(), "coop": chain.coop_id.hex()}
+        vectors.append({"name": str(len(vectors)), "op": "extract", "in": inputs, "expect": "ok", "out": expected})
+
+    chain.write()
+    add_vector()
+    for remaining in (chain.members[:4], chain.members[:3]):
+        before = chain.roster
+        calls = [chain.says(caller, RECONVENE, parent=before.block_id, said_ms=chain.now_ms) for caller in remaining]
+        chain.wait(30)
+        chain.roster = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.known)
+        block, chain.roster = chain.page(), before
+        chain.adopt(chain.run(block, signers=remaining, calls=calls))
+        add_vector()
+        chain.write()
+        add_vector()
+    chain.admit(make_member(9))
+    add_vector()
+    (tmp_path / "extracts.json").write_text(json.dumps({"vectors": vectors}), "utf-8")
+    report = run_script("run_vectors.mjs", "browser", str(tmp_path))["extracts"]
+    assert (report["failed"], report["ops"]) == ([], {"extract": 6})

@@ -1,0 +1,46 @@
+"""A member who has lost both disk and recovery sheet recovers through a vote, using the real CLI."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.shop_process import ShopProcess, create_coop, get_proposal_state, wait_for_sync, wait_until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
+
+
+def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
+    shops = [start_shop(name) for name in ("anna", "bert", "cora", "dora")]
+    create_coop(shops)
+    lost, *others = shops
+    lost.cli("stock", "add", "1", "Rye bread", "--price", "3.50")
+    wait_for_sync(shops)
+    member = lost.rpc("status")["member"]
+    lost.kill()
+
+    new = ShopProcess.create(tmp_path, "new")
+    try:
+        recovery = new.cli_json("key", "regain", others[0].rpc("coop.invite")["invitation"], "Anna")
+        assert recovery["member"] == member
+        new.start()
+        result = new.try_cli("key", "regain", "coopnode:", "Anna")
+        assert "Stop it first" in result.stderr
+        poll = others[0].cli_json("vote", "propose", "New key for Anna", "--rekey", recovery["line"], "--closes", "5s")[
+            "id"
+        ]
+        for shop in others:
+            wait_until(lambda shop=shop: get_proposal_state(shop, poll) == "open", f"the poll at {shop.home.name}")  # type: ignore[misc]
+            shop.rpc("vote.cast", proposal=poll, choice="yes")
+        wait_until(lambda: new.rpc("status")["publishing"] == "ready", "the new node to speak for the member")
+        new.cli("stock", "add", "2", "Rolls", "--price", "0.50")
+        assert [listing["sku"] for listing in new.rpc("stock.list")["articles"]] == ["1", "2"]
+        wait_for_sync([new, *others])
+        verification = new.rpc("minutes.verify")
+        assert (verification["sound"], verification["recounted"], verification["taken"]) == (True, 1, []), (
+            "ballots come from others"
+        )
+    finally:
+        new.kill()

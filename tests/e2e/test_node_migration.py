@@ -1,0 +1,73 @@
+"""A node moves to a new directory and address. Peers find it, and the old node is detected as a duplicate."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from coopnode.p2p.messaging.contact import get_contact
+from coopnode.storage.integrity import open_read_only
+from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
+
+pytestmark = [pytest.mark.e2e, pytest.mark.long, pytest.mark.timeout(300)]
+
+
+def find_free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as sock:
+        return int(sock.getsockname()[1])
+
+
+def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
+    old, bert, cora = shops = [start_shop(name) for name in ("anna", "bert", "cora")]
+    create_coop_with_cli(shops)
+    old.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 10)))
+    wait_for_same_roots(shops, 3)
+    member, file = old.get_status()["member"], tmp_path / "anna.backup"
+    old.cli("backup", str(file))
+    old.cli("stock", "add", "LATE-1", "Sold since the backup")
+    wait_until(lambda: bert.get("/api/v1/listings?q=backup")["total"] == 1, "the last article to arrive")
+    old.stop()
+    cora.stop()  # Offline during Anna's move.
+
+    new = ShopProcess(tmp_path / "elsewhere")
+    try:
+        new.cli("restore", str(file), str(new.home))
+        new.write_settings(port=str(find_free_port()))
+        new.start()
+        wait_until(lambda: bert.url in str(new.rpc("peers")["peers"]), "it to find Bert")
+        assert new.get_status()["publishing"] == "waiting", "what it said last is for the others to say"
+        cora.start()
+        wait_until(lambda: new.get_status()["publishing"] == "ready", "the moved node to be ready")
+        wait_until(lambda: new.get("/api/v1/listings?q=backup")["total"] == 1, "what was said since the backup")
+        wait_until(lambda: _get_endpoints(bert, member) == [new.url], "Bert to know the new address")
+        wait_until(lambda: _get_endpoints(cora, member) == [new.url], "Cora to hear of it")
+        new.cli("stock", "set", "S000003", "99")
+        shops = [new, bert, cora]
+        wait_for_same_roots(shops, 3)
+
+        old.start()  # Started by mistake.
+        for twin in (old, new):
+            wait_until(lambda twin=twin: twin.status()["publishing"] == "halted", "the twins to be told")  # type: ignore[misc]
+        stderr = old.try_cli("status").stderr
+        assert "another node" in stderr
+        assert "say `coopnode takeover` to the other" in stderr
+        old.stop()
+        new.cli("takeover")
+        new.cli("stock", "set", "S000003", "98")
+        wait_until(lambda: _get_quantity(cora, member) == "98", "Anna to go on at the new place")
+    finally:
+        new.kill()
+
+
+def _get_endpoints(shop: ShopProcess, member: str) -> list[str]:
+    """Return a member's advertised endpoints as known to this node."""
+    with open_read_only(shop.home / "node.db") as tables:
+        contact = get_contact(tables, bytes.fromhex(member))
+        return [] if contact is None else list(contact.fields["endpoints"])
+
+
+def _get_quantity(shop: ShopProcess, member: str) -> str:
+    return str(shop.get(f"/api/v1/listings/{member}/S000003")["stock"][0]["quantity"])

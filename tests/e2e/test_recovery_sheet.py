@@ -1,0 +1,53 @@
+"""After losing the machine and all backups, a member recovers with the recovery sheet, without a vote."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
+from tests.unit.cli.runner import NodeCli
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
+INIT = ("init", "--name", "anna", "--port", "0")
+
+
+def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
+    sheet, next_sheet = tmp_path / "sheet.html", tmp_path / "next.html"
+    operator = NodeCli(tmp_path / "desk")
+    operator.invoke(*INIT, "--sheet", str(sheet))
+    anna, others = ShopProcess(operator.home), [start_shop(name) for name in ("bert", "cora")]
+    anna.write_settings(discovery="false")
+    try:
+        anna.start()
+        create_coop([*others, anna])
+        anna.rpc("stock.add", sku="1", listing={"title": "Bread"})
+        wait_for_sync([anna, *others])
+        member = anna.rpc("status")["member"]
+        anna.kill()
+        shutil.rmtree(anna.home)
+
+        sheet_html = sheet.read_text("utf-8")
+        (key,) = re.findall(r'class="key">([^<]+)<', sheet_html)
+        assert f"regain INVITATION {member} --recovery" in sheet_html
+        operator.invoke(*INIT)
+        anna.write_settings(discovery="false")
+        invitation = others[0].rpc("coop.invite")["invitation"]
+        result = operator.invoke(
+            "key", "regain", invitation, member, "--recovery", "--sheet", str(next_sheet), stdin=f"{key}\n"
+        )
+        assert "Next: `coopnode run`" in result.stdout, result.output
+        anna.start()
+        wait_until(lambda: anna.rpc("status")["publishing"] == "ready", "the new machine to speak for the member")
+        anna.rpc("stock.add", sku="2", listing={"title": "Rolls"})
+        assert [listing["sku"] for listing in anna.rpc("stock.list")["articles"]] == ["1", "2"]
+        assert anna.rpc("status")["member"] == member
+        wait_for_sync([anna, *others])
+        (new_key,) = re.findall(r'class="key">([^<]+)<', next_sheet.read_text("utf-8"))
+        assert anna.rpc("key.paper", recovery=new_key)["member"] == member
+    finally:
+        anna.kill()

@@ -1,0 +1,142 @@
+"""Five nodes compute the same fees, contributions and patronage refunds from storefront and direct sales.
+
+A guest buys in a storefront, the members vote to raise the fee, and then a member buys.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import pytest
+from playwright.async_api import Browser, Page, expect
+
+from tests.browser.conftest import browser as browser  # Shared with the browser tests.
+from tests.e2e.shop_process import ShopProcess, create_coop, wait_for_sync, wait_until
+from tests.e2e.test_governance import wait_for_proposal_state
+from tests.e2e.test_order_messaging import wait_for_relays
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+SPONSOR = "Harbour Bank"
+
+
+def pass_proposals(shops: list[ShopProcess], *drafts: dict[str, Any]) -> None:
+    """Submit several proposals, have everyone vote for them, and wait until they are enacted."""
+    polls = [
+        shops[0].rpc("vote.propose", **{"title": "Shall we?", "window_ms": 8_000, **draft})["id"] for draft in drafts
+    ]
+    for poll, draft in zip(polls, drafts, strict=True):
+        wait_for_proposal_state(shops, poll, "open")
+        for shop in shops:
+            shop.rpc("vote.cast", proposal=poll, choice=[0] if "options" in draft else "yes")
+    for poll in polls:
+        wait_for_proposal_state(shops, poll, "enacted")
+
+
+def policy_change(name: str, value: Any) -> dict[str, Any]:
+    """Return a proposal draft that sets a policy parameter."""
+    return {"effect": {"what": "set", "name": name, "value": value}}
+
+
+async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:
+    """Order one of each product as a guest."""
+    for title in titles:
+        await page.goto(f"{url}/shop/corner")
+        await page.get_by_role("button", name=f"Into the basket {title}").click()
+    await page.goto(f"{url}/basket/send")
+    await page.get_by_label("Name").fill("Gil Guest")
+    await page.get_by_role("button", name="Buy now").click()
+    await expect(page.get_by_text("accepted", exact=True)).to_have_count(len(titles))
+
+
+def list_sales(seller: ShopProcess) -> list[Any]:
+    """Return the seller's orders, oldest first."""
+    rows = seller.rpc("order.list", side="seller")["orders"]
+    return [seller.rpc("order.show", order=row["thread"]) for row in sorted(rows, key=lambda row: row["number"])]
+
+
+def get_treasury(shop: ShopProcess) -> Any:
+    """Return this year's treasury report without the node-specific fields."""
+    report = shop.rpc("purse.show")
+    return [{**currency, "own_node": None} for currency in report["currencies"]], report["differences"]
+
+
+def get_sales_by_member(shop: ShopProcess) -> dict[str, int]:
+    """Return each member's sales total as known to this node."""
+    members = [member for currency in get_treasury(shop)[0] for member in currency["members"]]
+    totals = {member["member_name"]: member["sold"]["minor"] + member["to_guests"]["minor"] for member in members}
+    return {name: minor for name, minor in totals.items() if minor}
+
+
+def run_hledger_balance(journal: str) -> str:
+    """Return hledger's balance report for a journal."""
+    tool = shutil.which("hledger")
+    if tool is None:
+        pytest.skip("hledger is not installed: the journal was not read")
+    return subprocess.run([tool, "-f-", "balance"], input=journal, capture_output=True, text=True, check=True).stdout
+
+
+async def test_all_nodes_agree_on_fees_and_patronage_refunds(
+    start_shop: Callable[[str], ShopProcess], browser: Browser
+) -> None:
+    mill, dairy, corner, treasurer, buyer = shops = [
+        start_shop(n) for n in ("mill", "dairy", "corner", "till", "buyer")
+    ]
+    create_coop(shops)
+    ids = {shop.home.name: shop.rpc("status")["member"] for shop in shops}
+    corner.rpc("storefront.set", name="Corner", text="From two who know their trade.")
+    corner.rpc("section.set", front="corner", name="Breakfast")
+    for seller, title, commission_bp in ((mill, "Flour", 1_000), (dairy, "Butter", 2_000)):
+        listing = {"title": title, "price_minor": 10_000, "currency": "EUR", "tax_bp": 0}
+        seller.rpc("stock.add", sku="a", listing=listing, quantity_milli=9_000)
+        seller.rpc("licence.grant", members=[ids["corner"]], said={"commission_bp": commission_bp})
+    wait_for_relays(shops, 3)
+    wait_for_sync(shops)
+    for seller in (mill, dairy):
+        corner.rpc("section.put", front="corner", section="Breakfast", member=ids[seller.home.name], sku="a")
+
+    page = await browser.new_page()
+    page.set_default_timeout(20_000)
+    await buy_in_storefront(page, corner.rpc("status")["url"], "Flour", "Butter")
+    wait_until(lambda: list_sales(mill) and list_sales(dairy), "the orders to be with their owners")
+    assert [row["commission"]["amount"]["minor"] for row in (*list_sales(mill), *list_sales(dairy))] == [1_000, 2_000]
+
+    election = {"what": "elect", "office": "treasurer", "candidates": [ids["till"]], "term_ms": 10**9}
+    pass_proposals(
+        shops,
+        policy_change("fee_bp", 100),
+        policy_change("sponsor_places", "yes"),
+        policy_change("refund_key", "trade"),
+        {"effect": election, "options": ["till"], "method": "ranked", "seats": 1},
+    )
+    price_limit = {"most_minor": 10_000, "currency": "EUR"}
+    buyer.rpc("order.buy", member=ids["mill"], items=[["a", 1]], person={"name": "Buyer"}, agreed=price_limit)
+    wait_until(lambda: [row["status"] for row in list_sales(mill)] == ["accepted"] * 2, "the second order")
+    assert [(row["coop_fee"] or {"minor": 0})["minor"] for row in list_sales(mill)] == [0, 100]
+
+    for seller, order in ((mill, list_sales(mill)[1]), (dairy, list_sales(dairy)[0])):
+        seller.rpc("order.do", order=order["thread"], step="parcel")
+        seller.rpc("order.do", order=order["thread"], step="complete")
+    year = datetime.now(UTC) + timedelta(days=365)
+    treasurer.rpc("purse.book", what="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
+    expected_sales = {"mill": 10_000, "dairy": 10_000}
+    wait_until(
+        lambda: all(get_sales_by_member(shop) == expected_sales for shop in shops),
+        "all to know the accounts of both owners",
+    )
+    wait_until(lambda: all(get_treasury(shop) == get_treasury(treasurer) for shop in shops), "all to reckon the same")
+    ((euros,), differences) = get_treasury(mill)
+    assert not differences
+    members = {row["member_name"]: row for row in euros["members"]}
+    assert members["mill"]["owes"]["minor"] == 100
+    assert members["buyer"]["bought"]["minor"] == members["mill"]["sold"]["minor"] == 10_000
+    assert sum(row["refund"]["minor"] for row in members.values()) + euros["reserve"]["minor"] == 25_000
+    assert members["buyer"]["refund"]["minor"] == members["mill"]["refund"]["minor"] > 0
+
+    for shop in shops:
+        await page.goto(shop.rpc("status")["url"])
+        await expect(page.get_by_text(SPONSOR)).to_be_visible()
+    assert "250.00" in run_hledger_balance(treasurer.rpc("purse.export")["text"])

@@ -1,0 +1,122 @@
+"""A short version of `make try-orders`, and tests that it detects overselling and lost orders."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterator
+
+import pytest
+from hypothesis import HealthCheck, Phase, settings
+from hypothesis.stateful import run_state_machine_as_test
+
+from coopnode.core import sequence_gaps
+from coopnode.core.post_commit import PostCommit
+from coopnode.p2p.messaging import recovery
+from coopnode.sales.orders import reservations
+from tests.faults.orders import __main__
+from tests.faults.orders.market import MarketInvariantError, SimulatedMarket, remove_templates
+from tests.faults.orders.state_machine import EVENT_COUNTS, OrderFaultMachine
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _clean_up_templates() -> Iterator[None]:
+    yield
+    remove_templates()
+
+
+def test_shops_agree_under_random_faults() -> None:
+    run_state_machine_as_test(
+        OrderFaultMachine,
+        settings=settings(
+            max_examples=60,
+            stateful_step_count=40,
+            deadline=None,
+            derandomize=True,
+            database=None,
+            suppress_health_check=list(HealthCheck),
+            phases=[Phase.generate],
+        ),
+    )
+    assert EVENT_COUNTS["ended accepted"] > 10, "a run without sales says nothing"
+
+
+def test_command_prints_statistics(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(__main__, "BATCH_SIZE", 2)
+    out = io.StringIO()
+    assert __main__.main(["--steps", "1"], out) == 0
+    assert "  markets" in out.getvalue()
+
+
+# Fault detection
+
+
+@pytest.fixture
+def market() -> Iterator[SimulatedMarket]:
+    instance = SimulatedMarket(2)
+    yield instance
+    instance.close()
+
+
+def compete_for_last_item(market: SimulatedMarket) -> None:
+    for buyer in ("anna", "bert"):
+        market.buy(buyer, "anna", "last", 2, agrees=True, is_guest=buyer == "anna")
+    market.settle()
+
+
+def test_overselling_is_detected_without_stock_check(market: SimulatedMarket, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(reservations, "get_available_quantity", lambda *_: None)
+    with pytest.raises(MarketInvariantError, match="sold 4 of 2"):
+        compete_for_last_item(market)
+
+
+def test_stock_check_prevents_overselling(market: SimulatedMarket) -> None:
+    compete_for_last_item(market)
+    assert market.count_sold()["anna", "last"] == 2
+
+
+def restore_backup_from_before_order(market: SimulatedMarket) -> None:
+    market.back_up("anna")
+    market.buy("bert", "anna", "some", 1, agrees=True, is_guest=False)
+    market.post.deliver_all()
+    market.restore("anna")
+    market.settle()
+
+
+def test_lost_order_is_detected_without_resend(market: SimulatedMarket, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(recovery, "serve_recovery_requests", lambda *_: PostCommit())
+    with pytest.raises(MarketInvariantError):
+        restore_backup_from_before_order(market)
+
+
+def test_lost_order_is_recovered_by_resend(market: SimulatedMarket) -> None:
+    restore_backup_from_before_order(market)
+    assert market.count_sold()["anna", "some"] == 1
+
+
+def restore_with_equal_backlog() -> None:
+    """Restore anna from a backup taken just before she acknowledged a quote request.
+
+    Dora is restored twice in the meantime. Anna then receives as many new items from bert, her first peer, as she lost,
+    so counting items cannot reveal the rollback.
+    """
+    state = OrderFaultMachine()
+    state.create_market(number=4)
+    state.buy(agrees=False, buyer=3, packs=3, seller=1, sku="some")
+    state.back_up(shop=3)
+    state.buy(agrees=True, buyer=1, packs=3, seller=0, sku="last")
+    state.back_up(shop=0)
+    state.restore(shop=3)
+    state.restore(shop=3)
+    state.deliver(lost="", shop=1)
+    state.restore(shop=0)
+    state.teardown()
+
+
+def test_rollback_is_detected_despite_equal_backlog() -> None:
+    restore_with_equal_backlog()
+
+
+def test_rollback_goes_undetected_without_sequence_gaps(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sequence_gaps, "add_sequence_gap", lambda *_: None)
+    with pytest.raises(MarketInvariantError, match="differently"):
+        restore_with_equal_backlog()

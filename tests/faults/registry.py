@@ -1,0 +1,34 @@
+"""The suites of `make trust`, in execution order."""
+
+from __future__ import annotations
+
+from tests.faults import (
+    attacks,
+    availability,
+    crashes,
+    database_failover,
+    database_partition,
+    disk_corruption,
+    io_errors,
+    power_loss,
+    restores,
+    simulation,
+    soak,
+)
+from tests.faults.suite import RegisteredSuite
+from tests.fuzz import runner
+
+SUITES: tuple[RegisteredSuite, ...] = (
+    RegisteredSuite("crashes", crashes.run, 4),
+    RegisteredSuite("power", power_loss.run, 3),
+    RegisteredSuite("restores", restores.run, 2),
+    RegisteredSuite("attacks", attacks.run, 4),
+    RegisteredSuite("disks", disk_corruption.run, 2),
+    RegisteredSuite("failing", io_errors.run, 2),
+    RegisteredSuite("fuzzing", runner.run, 3),
+    RegisteredSuite("faults", simulation.run, 2),
+    RegisteredSuite("soak", soak.run, 2),
+    RegisteredSuite("kills", availability.run, 2),
+    RegisteredSuite("takeover", database_failover.run, 1),
+    RegisteredSuite("severed", database_partition.run, 1),
+)

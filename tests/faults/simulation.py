@@ -1,0 +1,117 @@
+"""Simulator checks: honest nodes converge after chaos scenarios, and resource use stays bounded for a year.
+
+No real network or disk is used; see `crashes`, `disk_corruption` and `soak` for those. Each failure includes the
+command that reproduces it.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass
+from itertools import islice
+from typing import Any
+
+from coopnode.simulator import runner
+from coopnode.simulator.parameters import SimulationParameters, apply_overrides
+from coopnode.simulator.scenarios.chaos import MAX_CONVERGENCE_S
+from tests.faults.suite import GuaranteeResult, SuiteBudget
+
+RUNS = 500
+WEEKS = 52
+CHAOS_SHARE = 0.7
+"""Share of the time budget for chaos scenarios. The rest goes to the year-long run."""
+COOP_SIZES = (5, 8, 12, 16, 20)
+WEEK_S = 5.0
+"""Approximate time to simulate one week with 50 members on a busy machine."""
+
+
+@dataclass(frozen=True, slots=True)
+class ScenarioResult:
+    """The result of one simulation."""
+
+    command: str
+    """The command that reproduces the run."""
+    failures: tuple[str, ...]
+    metrics: dict[str, Any]
+
+
+def build_chaos_parameters(seed: int) -> SimulationParameters:
+    """Return the parameters of a 30-second chaos scenario. The co-op size depends on the seed."""
+    return apply_overrides(
+        runner.get_default_parameters("storm"),
+        {"seed": seed, "nodes": COOP_SIZES[seed % len(COOP_SIZES)], "minutes": 0.5},
+    )
+
+
+def run_scenario(parameters: SimulationParameters) -> ScenarioResult:
+    """Run one scenario, reporting an exception as a failure."""
+    defaults = runner.get_default_parameters(parameters.scenario)
+    names = ("seed", "nodes", "minutes", "weeks")
+    overrides = [
+        (name, getattr(parameters, name)) for name in names if getattr(parameters, name) != getattr(defaults, name)
+    ]
+    command = " ".join(
+        ["coopnode simulate --scenario", parameters.scenario, *(f"--{name} {value}" for name, value in overrides)]
+    )
+    try:
+        metrics, failures = runner.check_scenario(parameters)
+    except Exception as error:
+        return ScenarioResult(command, (f"{type(error).__name__}: {error}",), {})
+    return ScenarioResult(command, tuple(failures), metrics["scenario_figures"])
+
+
+def run_chaos_scenarios(first: int, count: int, seconds: float) -> list[ScenarioResult]:
+    """Run up to `count` chaos scenarios on all CPUs, starting none after `seconds`."""
+    deadline, seeds = time.monotonic() + seconds, iter(range(first, first + count))
+    workers = os.cpu_count() or 1
+    results: list[ScenarioResult] = []
+    with ProcessPoolExecutor(workers) as pool:
+        while time.monotonic() < deadline and (batch := list(islice(seeds, 4 * workers))):
+            results.extend(pool.map(run_scenario, map(build_chaos_parameters, batch)))
+    return results
+
+
+def run(budget: SuiteBudget) -> list[GuaranteeResult]:
+    """Run chaos scenarios, then as many weeks of the year-long scenario as time allows."""
+    return [
+        summarize_convergence(run_chaos_scenarios(budget.seed * RUNS, RUNS, budget.seconds * CHAOS_SHARE)),
+        check_resource_growth(budget.seed, budget.seconds * (1 - CHAOS_SHARE)),
+    ]
+
+
+def summarize_convergence(results: list[ScenarioResult]) -> GuaranteeResult:
+    """Report how many chaos scenarios converged, and how quickly."""
+    failed = [result for result in results if result.failures]
+    seconds = [
+        result.metrics["equal_after_s"] for result in results if result.metrics and result.metrics["equal_after_s"]
+    ]
+    worst = max(seconds, default=0.0)
+    return GuaranteeResult(
+        "nodes agree again after loss, repeats, cuts, crashes, lost disks, wrong clocks and up to a third of liars",
+        f"{RUNS} of {RUNS} simulated co-ops within {MAX_CONVERGENCE_S:.0f} s of healing",
+        f"{len(results) - len(failed)} of {len(results)} played, after {worst:.1f} s at most",
+        not failed and bool(results),
+        {"runs": len(results), "converged": len(results) - len(failed), "worst_s": worst},
+        tuple(f"{result.command}: {' '.join(result.failures)}" for result in failed),
+        len(results) / RUNS,
+    )
+
+
+def check_resource_growth(seed: int, seconds: float) -> GuaranteeResult:
+    """Report whether the storage and memory of simulated nodes stay bounded."""
+    weeks = max(4, min(WEEKS, int(seconds / WEEK_S)))
+    result = run_scenario(apply_overrides(runner.get_default_parameters("year"), {"seed": seed, "weeks": weeks}))
+    items = result.metrics.get("most_items_of_a_node", 0)
+    sizes = list(result.metrics.get("memory_of_a_node_by_quarter", {0: 0, 1: 0}).values())
+    return GuaranteeResult(
+        "a year of a co-op of 50 members with weekly votes leaves nothing behind",
+        f"{WEEKS} simulated weeks: store and memory of a node bounded",
+        f"{weeks} weeks, at most {items} items; a node takes {sizes[1] / 1e3:,.0f} kB of memory in the second quarter"
+        f" and {sizes[-1] / 1e3:,.0f} kB in the last",
+        not result.failures,
+        {"weeks": weeks, "items": items, "second_bytes": sizes[1], "last_bytes": sizes[-1]},
+        tuple(f"{result.command}: {failure}" for failure in result.failures),
+        weeks / WEEKS,
+    )

@@ -1,0 +1,185 @@
+"""Workloads for the crash tests, and the check that nodes still work afterwards.
+
+The nodes run in one process with real data directories and an in-memory network.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from io import BytesIO
+from pathlib import Path
+from typing import Any
+
+from PIL import Image
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.publisher import PublisherPhase
+from coopnode.governance.members import keys
+from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.importers import operations as import_operations
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.storage import Transaction
+from coopnode.storage.image_store import ImageStore
+from tests.support.members import BEGIN_US, FakeClock, InMemoryCoop
+from tests.support.voting import advance_time, cast_ballots, open_poll
+from tests.unit.goal_rooms.room_environment import RoomEnvironment
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.sales import order_environment
+from tests.unit.sales.order_environment import FLOUR, OrderEnvironment
+
+MEMBERS = ("anna", "bert")
+HOUR_US = 3_600_000_000
+
+
+def create_coop(folder: Path) -> None:
+    """Create the co-op for all workloads, in which anna sells flour and salt."""
+    market = order_environment.create_environment(folder)
+    market.buy()
+    market.net.close()
+
+
+def start_nodes(folder: Path, generation: int) -> OrderEnvironment:
+    """Start the nodes in a directory with a frozen clock. Each `generation` uses different random numbers."""
+    net = InMemoryCoop(folder, clock=FakeClock(BEGIN_US + HOUR_US))
+    net._runs = generation * 1_000
+    for name in MEMBERS:
+        net.start(name)
+    return OrderEnvironment(net, FakeTransport(net))
+
+
+def publish_listings(market: OrderEnvironment) -> None:
+    """Add an image and some listings, and delete one."""
+    png = BytesIO()
+    Image.new("RGB", (8, 8), "yellow").save(png, "PNG")
+    ImageStore(market.net.get_data_dir("anna").images).add_own_image(png.getvalue())
+    market.net.run_operation(
+        "anna", inventory_operations.add_listing, sku="rye", listing=FLOUR | {"title": "Rye"}, quantity_milli=5_000
+    )
+    market.net.publish_listings("anna", {"oats": "Oats", "bran": "Bran"})
+    market.net.publish_listings("anna", {"bran": None})
+
+
+def hold_vote(market: OrderEnvironment) -> None:
+    """Vote on a proposal and tally it."""
+    poll = open_poll(market.net)
+    cast_ballots(market.net, poll, anna="yes", bert="no")
+    advance_time(market.net)
+
+
+def order_and_return(market: OrderEnvironment) -> None:
+    """Place an order, ship it and return part of it, exchanging messages and receipts."""
+    order = market.buy(("flour", 2))
+    market.send_event("anna", order, "parcel")
+    market.send_event("bert", order, "return", lines=[[0, 1]], why="open")
+
+
+def use_goal_room(market: OrderEnvironment) -> None:
+    """Have both members write to a goal room."""
+    rooms = RoomEnvironment(market.net, market.post)
+    room = rooms.open_room("bert", "anna")
+    rooms.perform("anna", room, "task", {"title": "Mount the panels", "who": "anna", "due": "2027-02-01"})
+    rooms.perform("bert", room, "close", {"result": "partly", "why": "winter was long"})
+
+
+def import_catalog(market: OrderEnvironment) -> None:
+    """Import anna's catalog in two batches."""
+
+    def begin(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
+        import_operations.begin_import(tables, core)
+        return None, PostCommit()
+
+    market.net.run_operation("anna", begin)
+    for part in range(2):
+        rows: list[tuple[str, bytes, bytes | None]] = []
+        for number in range(60):
+            sku = f"{part}-{number}"
+            key, stock_key = records.make_listing_key(sku), records.make_stock_key(sku)
+            rows.append((LISTING, key, records.encode_record(LISTING, key, {"title": f"Article {number}"})))
+            rows.append(
+                (STOCK, stock_key, records.encode_record(STOCK, stock_key, {"quantity_milli": 1_000, "said_ms": 1}))
+            )
+        market.net.run_operation("anna", import_operations.add_import_rows, rows=rows)
+    market.net.run_operation("anna", import_operations.finish_import)
+
+
+def rotate_key(market: OrderEnvironment) -> None:
+    """Rotate anna's key and publish with the new one."""
+    market.net.run_operation("anna", keys.rotate_keys)
+    market.net.publish_listings("anna", {"spelt": "Spelt"})
+
+
+def restart_nodes(market: OrderEnvironment) -> None:
+    for name in MEMBERS:
+        market.net.stop(name)
+        market.net.start(name)
+        market.net.connect(name)
+
+
+WORKLOADS: dict[str, Callable[[OrderEnvironment], None]] = {
+    workload.__name__: workload
+    for workload in (
+        publish_listings,
+        hold_vote,
+        order_and_return,
+        use_goal_room,
+        import_catalog,
+        rotate_key,
+        restart_nodes,
+    )
+}
+
+
+class PublishedHeads:
+    """Tracks all heads sent by any node, to detect a stream version that is used twice."""
+
+    def __init__(self) -> None:
+        self.heads: dict[tuple[Any, Any], bytes] = {}
+        self.conflicts: list[str] = []
+
+    def record(self, data: bytes) -> None:
+        """Record an encoded head."""
+        head = catalog_head.decode_head(data)
+        if self.heads.setdefault((head.stream, head.version), head.head_id) != head.head_id:
+            self.conflicts.append(f"{tuple(head.version)} was used twice")
+
+
+def check_after_restart(folder: Path, generation: int, published: PublishedHeads) -> list[str]:
+    """Restart the nodes, check that they still work, and return the failures."""
+    return check_liveness(start_nodes(folder, generation), generation, published)
+
+
+def check_liveness(market: OrderEnvironment, generation: int, published: PublishedHeads) -> list[str]:
+    """Let running nodes sync, publish and deliver pending messages, then stop them. Return the failures."""
+    net = market.net
+
+    def on_gossip(source: str, target: str, item: GossipItem) -> bool:
+        if item.kind is ItemKind.HEAD:
+            published.record(item.data)
+        return False
+
+    net.is_lost = on_gossip
+    for name in MEMBERS:
+        net.connect(name)
+    for name in MEMBERS:
+        net.publish_listings(name, {"after": f"After the crash {generation}"})
+        for own_head in net[name].context.database.read(net[name].context.publisher.get_own_heads):
+            published.record(own_head.signed.to_bytes())
+        market.post.retry_now(name)
+    market.post.deliver_all()
+    failures = [f"{name} is {net[name].phase.value}: {net[name].context.publisher.halt_reason}" for name in MEMBERS]
+    failures = [
+        failure for failure, name in zip(failures, MEMBERS, strict=True) if net[name].phase is not PublisherPhase.READY
+    ]
+    for name, other in (MEMBERS, MEMBERS[::-1]):
+        if net[other].get_titles(net[name]) != net[name].get_titles():
+            failures.append(f"{other} has not what {name} sells")
+        if net[name].context.database.read(lambda tables: list(tables.messages.list_unacknowledged())):
+            failures.append(f"{name} has letters that never arrive")
+    if net["anna"].frontier != net["bert"].frontier:
+        failures.append("they hold different things")
+    net.close()
+    return failures + published.conflicts

@@ -1,0 +1,149 @@
+"""Mutation testing of security defenses: each defense's tests must fail when it is disabled.
+
+Run `make twins` or `python -m tests.mutation.defenses [--only WORD] [--json FILE] [--workers 2]`. The tests must first pass on an
+unmodified copy of the source tree. A timeout counts as a failure. Exits with 1 if a test still passes with its defense
+disabled.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+from tests.mutation.defenses.mutants import DEFENCES, Defence
+
+ROOT = Path(__file__).resolve().parents[3]
+IGNORED_FILES = shutil.ignore_patterns(
+    ".git", ".venv", "build", ".hypothesis", ".mypy_cache", ".ruff_cache", ".pytest_cache"
+)
+TIMEOUT_S = 120
+_FAILED = re.compile(r"^(?:FAILED|ERROR) tests/(\S+?::\w+)", re.M)
+
+
+@dataclass(frozen=True, slots=True)
+class DefenseResult:
+    """The test results with one defense disabled."""
+
+    defense: Defence
+    still_passing: tuple[str, ...]
+    """Tests that pass even though the defense is disabled."""
+    seconds: float
+
+
+@contextlib.contextmanager
+def copy_source_tree() -> Iterator[Path]:
+    """Yield a temporary copy of the source tree, with a link to the shared vectors if they exist."""
+    with tempfile.TemporaryDirectory(prefix="coopnode-twin-") as name:
+        directory = Path(name, "tree")
+        shutil.copytree(ROOT, directory, ignore=IGNORED_FILES)
+        if (ROOT.parent / "shared").exists():
+            Path(name, "shared").symlink_to(ROOT.parent / "shared")
+        yield directory
+
+
+def run_tests(directory: Path, tests: Iterable[str], timeout_s: float = TIMEOUT_S) -> set[str] | None:
+    """Run tests in `directory` and return those that failed, or None on timeout."""
+    args = ["-q", "-n0", "-rfE", "--tb=no", "-p", "no:cacheprovider", *(f"tests/{test}" for test in tests)]
+    env = {**os.environ, "PYTHONPATH": str(directory), "PYTHONDONTWRITEBYTECODE": "1"}
+    with subprocess.Popen(
+        [sys.executable, "-m", "pytest", *args],
+        cwd=directory,
+        env=env,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        start_new_session=True,
+    ) as process:
+        try:
+            output, _ = process.communicate(timeout=timeout_s)
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, 9)
+            return None
+    if process.returncode not in (0, 1):
+        raise RuntimeError(output[-2000:])
+    return set(_FAILED.findall(output))
+
+
+def run_without_defense(directory: Path, defense: Defence) -> DefenseResult:
+    """Disable one defense in `directory`, run its tests and restore the source."""
+    started_s = time.monotonic()
+    path = directory / defense.path
+    source = path.read_text("utf-8")
+    assert source.count(defense.text) == 1, f"{defense.path}: the line has changed, name the new one"
+    path.write_text(source.replace(defense.text, defense.off), "utf-8")
+    try:
+        failures = run_tests(directory, defense.tests)
+    finally:
+        path.write_text(source, "utf-8")
+    still_passing = () if failures is None else tuple(test for test in defense.tests if test not in failures)
+    return DefenseResult(defense, still_passing, round(time.monotonic() - started_s, 1))
+
+
+def main(args: Sequence[str] | None = None) -> int:
+    """Disable each defense in turn and return 1 if any of its tests still passes."""
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.mutation.defenses", description=(__doc__ or "").splitlines()[0]
+    )
+    parser.add_argument("--only", default="", help="only defences with this word in their file or a test's name")
+    parser.add_argument("--json", type=Path, help="write the results to this file as well")
+    parser.add_argument("--workers", type=int, default=2)
+    options = parser.parse_args(args)
+    selected = [
+        item for item in DEFENCES if options.only in item.path or any(options.only in test for test in item.tests)
+    ]
+    tests = sorted({test for item in selected for test in item.tests})
+    started_s = time.monotonic()
+    with contextlib.ExitStack() as copies:
+        directories = [copies.enter_context(copy_source_tree()) for _ in range(options.workers)]
+        baseline_failures = run_tests(directories[0], tests, TIMEOUT_S * max(4, len(tests)))
+        if baseline_failures is None or baseline_failures:
+            print(
+                "With all defences the tests must hold.",
+                *sorted(baseline_failures or ["They come to no end."]),
+                sep="\n",
+            )
+            return 1
+
+        def run_batch(directory: Path, defenses: Sequence[Defence]) -> list[DefenseResult]:
+            batch_results = []
+            for defense in defenses:
+                batch_results.append(result := run_without_defense(directory, defense))
+                status = "noticed" if not result.still_passing else f"NOT NOTICED by {', '.join(result.still_passing)}"
+                print(f"{result.seconds:5.1f} s  {defense.path}: {defense.text.strip()[:60]}  {status}", flush=True)
+            return batch_results
+
+        with ThreadPoolExecutor(options.workers) as pool:
+            batches = [selected[index :: options.workers] for index in range(options.workers)]
+            results = [item for batch in pool.map(run_batch, directories, batches) for item in batch]
+    still_passing = sorted({test for item in results for test in item.still_passing})
+    seconds = round(time.monotonic() - started_s)
+    print(
+        f"\n{len(tests) - len(still_passing)} of {len(tests)} tests fail without their defence; {seconds} s.",
+        *still_passing,
+        sep="\n",
+    )
+    if options.json is not None:
+        options.json.parent.mkdir(parents=True, exist_ok=True)
+        rows = [
+            {"path": item.defense.path, "tests": item.defense.tests, "held": item.still_passing} for item in results
+        ]
+        options.json.write_text(
+            json.dumps({"tests": len(tests), "held": still_passing, "defences": rows}, indent=1) + "\n", "utf-8"
+        )
+    return int(bool(still_passing))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

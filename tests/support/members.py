@@ -1,0 +1,548 @@
+"""Test members with real data directories, a fake clock and an in-memory network.
+
+Fully deterministic: all keys are derived by hashing a name and a counter.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import shutil
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
+
+import pytest
+from hypothesis import HealthCheck, settings
+
+from coopnode.common import config
+from coopnode.common.config import NodeConfig
+from coopnode.common.data_dir import DataDirectory, DirectoryLock
+from coopnode.common.environment import Environment
+from coopnode.core import keystore
+from coopnode.core.charter_presets import CHARTER_PRESETS, CharterPreset
+from coopnode.core.context import NodeContext, open_context
+from coopnode.core.ingest.pipeline import IngestResult
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.publisher import PublisherPhase
+from coopnode.p2p.messaging import recovery
+from coopnode.p2p.request_handlers import handle_request, indicates_rollback
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.head import ZERO_HASH, SignedHead, StreamId, StreamVersion
+from coopnode.protocol.catalog.records import LISTING
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.governance import invitation, statements
+from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.governance.statements import SignedStatement
+from coopnode.protocol.p2p import messages
+from coopnode.protocol.p2p.items import GossipItem, ItemKind
+from coopnode.protocol.p2p.messages import (
+    BlocksRequest,
+    BlocksResponse,
+    ChangesRequest,
+    PeerRequest,
+    PeerResponse,
+    TrieResponse,
+)
+from coopnode.protocol.p2p.pull import TrieSync
+from coopnode.storage import Transaction
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+HYPOTHESIS_SETTINGS = settings(
+    max_examples=40,
+    deadline=None,
+    derandomize=True,
+    database=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
+)
+"""Hypothesis settings for all tests: deterministic examples and no deadline."""
+
+BEGIN_US = 1_800_000_000_000_000
+MINUTE_US = 60_000_000
+
+
+@dataclass
+class FakeClock:
+    """A clock that only advances when told to."""
+
+    now_us: int = BEGIN_US
+
+    def tick(self, minutes: float = 1 / 60) -> None:
+        self.now_us += int(minutes * MINUTE_US)
+
+
+def seeded_random_bytes(name: str) -> Callable[[int], bytes]:
+    """Return a deterministic source of pseudo-random bytes, seeded by `name`."""
+    count = 0
+
+    def random_bytes(size: int) -> bytes:
+        nonlocal count
+        count += 1
+        return hashlib.shake_256(f"{name} {count}".encode()).digest(size)
+
+    return random_bytes
+
+
+def make_environment(clock: FakeClock, name: str) -> Environment:
+    return Environment(
+        now_ms=lambda: clock.now_us // 1_000,
+        now_us=lambda: clock.now_us,
+        monotonic_ms=lambda: clock.now_us // 1_000,
+        random_bytes=seeded_random_bytes(name),
+        shuffle=sorted,
+    )
+
+
+def create_data_dir(path: Path, name: str, **overrides: Any) -> tuple[DataDirectory, bytes]:
+    """Create a member's data directory and return it with the recovery seed."""
+    data_dir = DataDirectory(path)
+    data_dir.create()
+    keys, recovery = keystore.generate_keys(seeded_random_bytes(f"keys of {name}"))
+    keystore.save_keys(data_dir.keys, keys, None, seeded_random_bytes(f"sealing of {name}"))
+    config.save_config(data_dir.config, NodeConfig(name=name, discovery=False, **overrides))
+    return data_dir, recovery
+
+
+@dataclass
+class MemberNode:
+    """A member's open data directory, without networking."""
+
+    context: NodeContext
+    lock: DirectoryLock
+    clock: FakeClock
+
+    @property
+    def member_id(self) -> bytes:
+        return self.context.member_id
+
+    @property
+    def phase(self) -> PublisherPhase:
+        return self.context.publisher.phase
+
+    @property
+    def stream(self) -> StreamId:
+        return self.context.publisher.stream
+
+    @property
+    def slot(self) -> int:
+        return self.context.require_membership().roster.slot
+
+    @property
+    def own_head(self) -> SignedHead | None:
+        return self.context.database.read(self.context.publisher.get_own_head)
+
+    @property
+    def version(self) -> StreamVersion:
+        head = self.own_head
+        assert head is not None
+        return head.version
+
+    @property
+    def frontier(self) -> bytes:
+        return self.context.database.read(lambda tables: tables.gossip_items.get_frontier())
+
+    def get_rejections(self) -> dict[str, int]:
+        return self.context.database.read(lambda tables: tables.meta.get_rejection_counts())
+
+    def get_listing(self, author: MemberNode, sku: str) -> bytes | None:
+        return self.context.database.read(lambda tables: tables.catalogs.get(author.stream, LISTING, sku.encode()))
+
+    def get_titles(self, author: MemberNode | None = None) -> dict[str, str]:
+        """Return the stored listings of `author` (default: this member) as SKU to title."""
+        stream = (author or self).stream
+        rows = self.context.database.read(lambda tables: dict(tables.catalogs.iter_records(stream, LISTING)))
+        return {
+            key.decode(): records.decode_record(LISTING, key, value)["title"] for key, value in sorted(rows.items())
+        }
+
+    def ingest(self, kind: ItemKind, *data: bytes) -> list[IngestResult]:
+        """Ingest items without running the post-commit work."""
+        outcomes, _ = self.context.write(self.context.ingest_items, [(kind, payload) for payload in data])
+        return outcomes
+
+    def close(self) -> None:
+        self.context.database.close()
+        self.lock.release()
+
+
+def open_member(data_dir: DataDirectory, clock: FakeClock, name: str) -> MemberNode:
+    """Open a data directory as at node startup. `name` must differ per run to get distinct instance IDs."""
+    core, lock = open_context(data_dir, make_environment(clock, name), None)
+    return MemberNode(core, lock, clock)
+
+
+def sign_head(author: MemberNode, version: StreamVersion, *, seed: bytes | None = None, **changes: Any) -> SignedHead:
+    """Sign a head with the key of `author`, as a duplicate node could."""
+    fields: dict[str, Any] = {
+        "stream": author.stream,
+        "version": version,
+        "instance": b"instance",
+        "prev": ZERO_HASH,
+        "state_root": bytes(32),
+        "record_count": 0,
+        "record_bytes": 0,
+        **changes,
+    }
+    coop_id = author.context.require_membership().coop_id
+    return catalog_head.decode_head(
+        signing.sign_object(
+            catalog_head.HEAD_DOMAIN,
+            coop_id,
+            catalog_head.encode_head_body(**fields),
+            seed or author.context.keys.signing_seed,
+        ).to_bytes()
+    )
+
+
+def sign_statement(
+    author: MemberNode, kind: str, *, epoch: int = 0, revision: int = 1, coop: bytes | None = None, **fields: Any
+) -> bytes:
+    """Sign a statement with the key of `author`, bypassing their node."""
+    return statements.sign_statement(
+        kind,
+        member_id=author.member_id,
+        epoch=epoch,
+        revision=revision,
+        coop_id=coop or author.context.require_membership().coop_id,
+        seed=author.context.keys.signing_seed,
+        fields=fields,
+    ).signed.to_bytes()
+
+
+def sign_contact(author: MemberNode, name: str, *, epoch: int = 0, revision: int = 1) -> bytes:
+    return sign_statement(
+        author, statements.CONTACT, epoch=epoch, revision=revision, name=name, endpoints=[], relays=[]
+    )
+
+
+def corrupt_signature(data: bytes) -> bytes:
+    """Flip one bit in the signature of a signed object."""
+    return bytes([data[0] ^ 1]) + data[1:]
+
+
+def make_listing_row(sku: str, title: str) -> tuple[str, bytes, bytes]:
+    key = records.make_listing_key(sku)
+    return LISTING, key, records.encode_record(LISTING, key, {"title": title})
+
+
+@dataclass
+class InMemoryCoop:
+    """A co-op whose online members receive each other's items immediately."""
+
+    path: Path
+    clock: FakeClock = field(default_factory=FakeClock)
+    members: dict[str, MemberNode] = field(default_factory=dict)
+    offline: set[str] = field(default_factory=set)
+    sent: list[GossipItem] = field(default_factory=list)
+    """Every item that any node has sent, in order."""
+    is_lost: Callable[[str, str, GossipItem], bool] = lambda source, target, item: False
+    """Whether to drop an item between two nodes. Simulates packet loss and partitions."""
+    _queue: deque[tuple[str, list[GossipItem]]] = field(default_factory=deque)
+    _runs: int = 0
+
+    def __getitem__(self, name: str) -> MemberNode:
+        return self.members[name]
+
+    def close(self) -> None:
+        for member in self.members.values():
+            member.close()
+
+    @property
+    def fresh_random_bytes(self) -> Callable[[int], bytes]:
+        """A source of random bytes with a seed not used before."""
+        self._runs += 1
+        return seeded_random_bytes(f"chance {self._runs}")
+
+    # Nodes
+
+    def get_data_dir(self, name: str) -> DataDirectory:
+        return DataDirectory(self.path / name)
+
+    def create_member(self, name: str) -> MemberNode:
+        create_data_dir(self.path / name, name, port=8420)
+        return self.start(name)
+
+    def start(self, name: str, clock: FakeClock | None = None) -> MemberNode:
+        """Start a node. It syncs with no one until `connect` is called."""
+        self._runs += 1
+        member = self.members[name] = open_member(
+            self.get_data_dir(name), clock or self.clock, f"run {self._runs} of {name}"
+        )
+        return member
+
+    def stop(self, name: str) -> None:
+        self.members.pop(name).close()
+
+    def back_up(self, name: str, backup: str) -> None:
+        """Stop a node and copy its data directory. The caller restarts it."""
+        self.stop(name)
+        shutil.copytree(self.path / name, self.path / backup)
+
+    def restore(self, name: str, backup: str, *, only: Iterable[str] | None = None) -> None:
+        """Restore a stopped node's data directory from a backup, or just the files in `only`."""
+        self.clock.tick()  # A real restore takes time.
+        if only is None:
+            shutil.rmtree(self.path / name)
+            shutil.copytree(self.path / backup, self.path / name)
+            return
+        for file in only:
+            for old in self.path.glob(f"{name}/{file}*"):
+                old.unlink()
+            for saved in self.path.glob(f"{backup}/{file}*"):
+                shutil.copy2(saved, self.path / name / saved.name)
+
+    def get_online_names(self) -> list[str]:
+        return [name for name in self.members if name not in self.offline]
+
+    # Operations
+
+    def run_operation(
+        self,
+        name: str,
+        action: Callable[Concatenate[Transaction, NodeContext, P], tuple[T, PostCommit]],
+        /,
+        *args: P.args,
+        **kw: P.kwargs,
+    ) -> T:
+        """Run an RPC operation on a node and deliver the resulting items until the queue is empty."""
+        core = self.members[name].context
+        result, news = core.write(action, core, *args, **kw)
+        self.run_post_commit(name, news)
+        self.deliver_all()
+        return result
+
+    def run_checks(self, *names: str) -> None:
+        for name in names or tuple(self.members):
+            core = self.members[name].context
+            self.run_post_commit(name, core.write(core.process_pending))
+        self.deliver_all()
+
+    def publish_listings(self, name: str, rows: Mapping[str, str | None]) -> None:
+        """Queue listing edits (SKU to title, None to delete) and publish them if that is safe."""
+
+        def publish(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
+            tables.pending_edits.add(
+                [
+                    (LISTING, sku.encode(), None) if title is None else make_listing_row(sku, title)
+                    for sku, title in rows.items()
+                ]
+            )
+            return None, core.publish(tables)
+
+        self.run_operation(name, publish)
+
+    def create_coop(self, *names: str) -> None:
+        """Create a co-op. The first member founds it and the others join one by one."""
+        self.create_member(names[0])
+        self.run_operation(names[0], _create_coop)
+        for name in names[1:]:
+            self.create_member(name)
+            self.join(name, self.create_invitation(names[0]))
+            self.sync_blocks()
+        for name in names:
+            self.connect(name)
+
+    def create_invitation(self, name: str, uses: int = 1, days: int = 14) -> str:
+        def invite(tables: Transaction, core: NodeContext) -> tuple[str, PostCommit]:
+            return core.create_invitation(tables, uses, days, [f"http://{name}.test"])
+
+        return self.run_operation(name, invite)
+
+    def join(self, name: str, text: str, via: str | None = None) -> list[IngestResult]:
+        """Join through the node `via` (default: the first one online) and return its ingest results."""
+        via = via or next(other for other in self.get_online_names() if other != name)
+        parsed = invitation.parse_invitation(text)
+        host, core = self.members[via].context, self.members[name].context
+        bundle = host.database.read(lambda tables: tables.blocks.get_genesis())
+        assert bundle is not None
+
+        def begin(tables: Transaction) -> bytes:
+            core.import_genesis(tables, bundle, parsed.coop_id)
+            return core.create_application(tables, parsed)
+
+        application = core.write(begin)
+        self.fetch_blocks(name, via)
+        return self.submit_items(via, None, ItemKind.STATEMENT, parsed.statement.signed.to_bytes(), application)
+
+    def sync_blocks(self) -> None:
+        """Let lagging online nodes fetch blocks until all are at the same slot."""
+        while True:
+            slots = {
+                name: self.members[name].slot
+                for name in self.get_online_names()
+                if self.members[name].context.membership
+            }
+            behind = [name for name, slot in slots.items() if slot < max(slots.values())]
+            if not behind:
+                return
+            best = max(slots, key=lambda name: slots[name])
+            for name in behind:
+                self.fetch_blocks(name, best)
+                self.connect(name)
+            self.deliver_all()
+
+    def connect(self, name: str, *others: str) -> None:
+        """Connect a node to the given peers (default: all online nodes) and sync with each."""
+        for other in others or tuple(peer for peer in self.get_online_names() if peer != name):
+            if other in self.members and other not in self.offline:
+                self._sync_pair(name, other)
+                self.deliver_all()
+
+    # Delivery
+
+    def deliver_all(self) -> None:
+        """Deliver queued items until the queue is empty."""
+        while self._queue:
+            source, items = self._queue.popleft()
+            for name in self.get_online_names():
+                core = self.members[name].context
+                if name == source or source in self.offline or core.membership is None or not core.is_member:
+                    continue
+                delivered = [(item.kind, item.data) for item in items if not self.is_lost(source, name, item)]
+                if delivered:
+                    _, news = core.write(core.ingest_items, delivered)
+                    self.run_post_commit(name, news)
+
+    def run_post_commit(self, name: str, news: PostCommit) -> None:
+        """Do a running node's post-commit work: mark as announced, broadcast and pull."""
+        member = self.members[name]
+        member.context.mark_announced(news)
+        items = [*news.items, *news.own_items]
+        if items and member.context.is_member:
+            self.sent.extend(items)
+            self._queue.append((name, items))
+        for head in news.heads:
+            self.pull(name, head)
+        if news.recovery_requests:
+            member.context.write(recovery.serve_recovery_requests, member.context, news.recovery_requests)
+        if news.roster_changed:
+            self.run_post_commit(name, member.context.write(member.context.process_pending))
+
+    def submit_items(self, name: str, source: str | None, kind: ItemKind, *data: bytes) -> list[IngestResult]:
+        core = self.members[name].context
+        outcomes, news = core.write(core.ingest_items, [(kind, payload) for payload in data])
+        self.run_post_commit(name, news)
+        self.deliver_all()
+        return outcomes
+
+    def request(self, name: str, message: PeerRequest) -> PeerResponse:
+        return self.members[name].context.database.read(handle_request, message)
+
+    def fetch_blocks(self, name: str, via: str) -> None:
+        core = self.members[name].context
+        response = self.request(via, BlocksRequest(0, core.require_membership().roster.slot))
+        assert isinstance(response, BlocksResponse)
+        news, rejection = core.write(core.import_blocks, response.certificates, response.identities)
+        assert rejection is None, rejection
+        self.run_post_commit(name, news)
+
+    def pull(self, name: str, head: SignedHead) -> bool:
+        """Pull the state of `head` from any online node that has it. Return whether one did."""
+        core = self.members[name].context
+        for other in self.get_online_names():
+            if other == name:
+                continue
+            stream_state = self.members[other].context.database.read(
+                lambda tables: tables.catalogs.get_stream(head.stream)
+            )
+            if (
+                stream_state is None
+                or stream_state.head is None
+                or catalog_head.decode_head(stream_state.head).version < head.version
+            ):
+                continue
+            core.write(_sync_trie, catalog_head.decode_head(stream_state.head), partial(self.request, other))
+            self.run_post_commit(name, core.write(_resume_publishing, core, head.stream))
+            return True
+        return False
+
+    def _sync_pair(self, first: str, second: str) -> None:
+        pairs = ((first, second), (second, first))
+        for name, peer in pairs:
+            if self.members[name].slot < self.members[peer].slot:
+                self.fetch_blocks(name, peer)
+        for name, peer in pairs:
+            core = self.members[name].context
+            own_heads = self.members[peer].context.database.read(_get_heads, core.member_id)
+            self.submit_items(name, peer, ItemKind.HEAD, *own_heads)
+        for name, peer in pairs:
+            core = self.members[name].context
+            since = core.database.read(_build_since, self.members[peer].member_id)
+            if self.members[peer].context.database.read(indicates_rollback, since):
+                self.members[peer].context.write(
+                    self.members[peer].context.publisher.report_data_loss, core.member_id, since.store_nonce
+                )
+            news = self.request(peer, since)
+            assert isinstance(news, messages.ChangesResponse)
+            for kind in (ItemKind.IDENTITY, ItemKind.STATEMENT, ItemKind.HEAD):
+                self.submit_items(name, peer, kind, *getattr(news, kind.value))
+            core.write(_save_cursor, self.members[peer].member_id, news.store_nonce, news.cursor)
+        for name, peer in pairs:
+            core = self.members[name].context
+            core.write(core.publisher.record_peer_synced, self.members[peer].member_id, core.membership)
+            self.run_checks(name)
+
+
+def set_initial_policy(monkeypatch: pytest.MonkeyPatch, policy: Mapping[str, PolicyValue]) -> None:
+    """Give every newly created co-op these policy parameters."""
+    fast = CHARTER_PRESETS["fast"]
+    monkeypatch.setitem(
+        cast(dict[str, CharterPreset], CHARTER_PRESETS), "fast", replace(fast, policy={**fast.policy, **policy})
+    )
+
+
+def _create_coop(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
+    return None, core.create_coop(tables, "North", CHARTER_PRESETS["fast"])
+
+
+def _get_heads(tables: Transaction, member_id: bytes) -> list[bytes]:
+    return [item.data for item in tables.gossip_items.list_by_kind(ItemKind.HEAD, member_id)]
+
+
+def _build_since(tables: Transaction, peer: bytes) -> ChangesRequest:
+    nonce, cursor = tables.peers.get_cursor(peer) or (bytes(8), 0)
+    return ChangesRequest(0, nonce, cursor, tables.gossip_items.get_frontier())
+
+
+def _save_cursor(tables: Transaction, peer: bytes, nonce: bytes, cursor: int) -> None:
+    tables.peers.set_cursor(peer, nonce, cursor)
+
+
+def _sync_trie(tables: Transaction, head: SignedHead, send_request: Callable[[PeerRequest], PeerResponse]) -> None:
+    stream_state = tables.catalogs.get_or_create_stream(head.stream)
+    walk = TrieSync(
+        head,
+        stream_state.local_summaries,
+        lambda name, prefix: tables.catalogs.get_staged_summary(stream_state, name, prefix),
+    )
+    while not walk.is_done:
+        for request in walk.next_requests():
+            nodes = send_request(request)
+            assert isinstance(nodes, TrieResponse)
+            for change in walk.receive(request, nodes):
+                tables.catalogs.stage_subtree(stream_state, change)
+                stream_state = tables.catalogs.get_or_create_stream(head.stream)
+    stream_state, _ = tables.catalogs.commit_staged(stream_state)
+    assert stream_state.root == head.state_root
+    tables.catalogs.set_head(stream_state, head.signed.to_bytes())
+
+
+def _resume_publishing(tables: Transaction, core: NodeContext, stream: StreamId) -> PostCommit:
+    if stream.member_id == core.member_id:
+        core.publisher.on_own_stream_synced(tables, core.membership)
+    return core.process_pending(tables)
+
+
+def decode_statement(item: GossipItem) -> SignedStatement:
+    return statements.decode_statement(item.data)
+
+
+def get_head_versions(items: Sequence[GossipItem], author: bytes) -> list[tuple[StreamVersion, bytes]]:
+    """Return (version, head ID) for each head of `author` in `items`, in order."""
+    decoded = [catalog_head.decode_head(item.data) for item in items if item.kind is ItemKind.HEAD]
+    return [(head.version, head.head_id) for head in decoded if head.stream.member_id == author]

@@ -1,0 +1,49 @@
+"""Tests that dependencies are pinned, hashed and permissively licensed."""
+
+from __future__ import annotations
+
+import re
+
+from tests.tools import dependencies
+
+PERMISSIVE_LICENSE = re.compile(r"MIT|BSD|Apache|PSF|Python Software Foundation")
+LGPL_PACKAGES = {"zeroconf"}
+"""Allowed because they are used as unmodified libraries."""
+
+
+def parse_version(version: str) -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d+", version)))
+
+
+def test_lock_file_satisfies_requirements() -> None:
+    pinned = {package.name: package.version for package in dependencies.read_lock_file()}
+    requirements = dependencies.read_requirements()
+    assert requirements
+    assert not [name for name, minimum in requirements.items() if parse_version(pinned[name]) < parse_version(minimum)]
+
+
+def test_every_package_has_hashes() -> None:
+    assert not [package.name for package in dependencies.read_lock_file() if not package.hashes]
+
+
+def test_docs_page_matches_lock_file() -> None:
+    """`make lock` regenerates both."""
+    assert dependencies.read_documented_versions() == {
+        (package.name, package.version) for package in dependencies.read_lock_file()
+    }
+
+
+def test_licenses_are_permissive() -> None:
+    rows = re.findall(r"^\| ([a-z0-9.-]+) \| \d\S* \| ([^|]*) \|", dependencies.DOCS_PAGE.read_text("utf-8"), re.M)
+    assert len(rows) == len(dependencies.read_lock_file())
+    assert {name for name, license_name in rows if not PERMISSIVE_LICENSE.search(license_name)} == LGPL_PACKAGES
+
+
+def test_sbom_matches_lock_file() -> None:
+    sbom = dependencies.build_sbom()
+    components = {package["name"]: package for package in sbom["components"]}
+    assert set(components) == {package.name for package in dependencies.read_lock_file()}
+    assert all(package["licenses"] and package["externalReferences"][0]["hashes"] for package in components.values())
+    depends_on = {package["ref"]: set(package["dependsOn"]) for package in sbom["dependencies"]}
+    assert depends_on["coopnode"] == set(dependencies.read_requirements())
+    assert set(depends_on) == {"coopnode", *components}

@@ -1,0 +1,206 @@
+"""Extract translatable messages and update the gettext catalogs.
+
+`make languages` adds new messages with empty translations, removes obsolete ones and recompiles the catalogs. A test
+fails as long as a translation is missing.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
+from io import BytesIO
+from pathlib import Path
+
+from babel.messages import Catalog
+from babel.messages.extract import extract
+from babel.messages.mofile import write_mo
+from babel.messages.pofile import read_po, write_po
+
+from coopnode.common.i18n import DOMAIN, ENGLISH, LANGUAGES, LOCALE_DIR
+from coopnode.inventory.importers.column_mapping import FIELD_LABELS, MappingReason
+from coopnode.protocol.governance.parameters import PARAMETERS
+from coopnode.web.middleware.responses import HTTP_PROBLEMS
+
+ROOT = Path(__file__).resolve().parents[2]
+MESSAGE_SOURCES = (
+    "coopnode/assembly",
+    "coopnode/desk",
+    "coopnode/server",
+    "coopnode/shopping/trip_export.py",
+    "coopnode/shopping/opening_hours.py",
+    "coopnode/shopping/labels.py",
+    "coopnode/sales/orders/labels.py",
+    "coopnode/goal_rooms/scenarios.py",
+    "coopnode/catalog/publication_status.py",
+    "coopnode/common/i18n.py",
+)
+"""Modules with messages that can appear on a web page."""
+KEYWORDS = {"_": None, "say": None, "words": None, "told": None, "ngettext": (1, 2), "told_many": (1, 2)}
+ERROR_CONSTRUCTORS = (
+    "NotFound",
+    "BadInput",
+    "NodeError",
+    "WrongCell",
+    "UnreadableFile",
+    "UnknownColumnsError",
+    "bad",
+    "ShopError",
+    "StillWritten",
+    "trouble",
+)
+ERROR_SOURCES = (
+    *(
+        "coopnode/governance/parsing.py",
+        "coopnode/governance/service.py",
+        "coopnode/connectors",
+        "coopnode/sales/shipping/operations.py",
+        "coopnode/inventory/importers/operations.py",
+        "coopnode/shopping/operations.py",
+        "coopnode/inventory/reorder.py",
+        "coopnode/core/own_records.py",
+        "coopnode/exports",
+        "coopnode/feeds",
+        "coopnode/node/hosting/supervisor.py",
+        "coopnode/shopping/planner/worker.py",
+        "coopnode/inventory/operations.py",
+        "coopnode/governance/operations.py",
+        "coopnode/governance/proposal_builder.py",
+        "coopnode/shopping/rfq_operations.py",
+        "coopnode/storefronts",
+        "coopnode/rooms",
+        "coopnode/trade",
+    ),
+    *("coopnode/catalog/barcode_lookup.py", "coopnode/common/images.py", "coopnode/purse", "coopnode/commons"),
+    *("coopnode/papers", "coopnode/sales/invoices/operations.py", "coopnode/sales/invoices/service.py"),
+    *(
+        "coopnode/inventory/importers/pipeline.py",
+        "coopnode/web/api/catalog.py",
+        "coopnode/web/services/listings.py",
+        "coopnode/web/middleware/csrf.py",
+    ),
+    *(
+        "coopnode/web/middleware/responses.py",
+        "coopnode/web/middleware/tenant_proxy.py",
+        "coopnode/web/services/checkout.py",
+    ),
+    *("coopnode/shopping/models.py", "coopnode/shopping/parser/parse.py"),
+    *("coopnode/governance/public_views.py", "coopnode/web/middleware/sessions.py", "coopnode/server/pages"),
+)
+"""Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
+ROW_LABELS = ("row {1}", "row {1} (line {2})", "product {1}")
+"""How import reports refer to a row."""
+TRANSLATED_LANGUAGES = [name for name in LANGUAGES if name != ENGLISH]
+MessageId = str | tuple[str, str]
+CATALOG_DATE = datetime(2026, 1, 1, tzinfo=UTC)
+"""Fixed, so that regenerating an unchanged catalog produces no diff."""
+
+
+def extract_messages() -> Iterator[tuple[MessageId, str]]:
+    """Yield each message ID with its source file. Plural messages are (singular, plural) pairs."""
+    for source in MESSAGE_SOURCES:
+        paths = [ROOT / source] if source.endswith(".py") else sorted((ROOT / source).rglob("*.py"))
+        for path in paths:
+            yield from _extract_from_file(path, "python", KEYWORDS)
+    for path in sorted((ROOT / "coopnode/web/templates").glob("*.html")):
+        yield from _extract_from_file(path, "jinja2.ext:babel_extract", KEYWORDS)
+    for source in ERROR_SOURCES:
+        for path in [ROOT / source] if source.endswith(".py") else sorted((ROOT / source).rglob("*.py")):
+            for node in ast.walk(ast.parse(path.read_text("utf-8"))):
+                if (
+                    isinstance(node, ast.Call)
+                    and ast.unparse(node.func).rpartition(".")[2] in ERROR_CONSTRUCTORS
+                    and node.args
+                ):
+                    for message in _extract_error_messages(node.args[0]):
+                        yield message, path.relative_to(ROOT).as_posix()
+    for message in (*ROW_LABELS, *(text for _kind, text in HTTP_PROBLEMS.values())):
+        yield message, "coopnode/web/middleware/responses.py"
+    for label in (*FIELD_LABELS.values(), *MappingReason):
+        yield str(label), "coopnode/inventory/importers/column_mapping.py"
+    for parameter in PARAMETERS.values():
+        yield parameter.description, "coopnode/protocol/governance/parameters.py"
+
+
+def _extract_error_messages(expression: ast.expr) -> Iterator[str]:
+    """Yield an error's message with numbered placeholders, or both branches of a conditional."""
+    if isinstance(expression, ast.IfExp):
+        yield from _extract_error_messages(expression.body)
+        yield from _extract_error_messages(expression.orelse)
+    elif isinstance(expression, ast.Constant):
+        yield str(expression.value)
+    elif isinstance(expression, ast.JoinedStr):
+        text, placeholders = "", 0
+        for part in expression.values:
+            if isinstance(part, ast.Constant):
+                text += str(part.value)
+            else:
+                placeholders += 1
+                text += f"{{{placeholders}}}"
+        if re.search(r"[a-z]{2,} [a-z]{2,}", text) and placeholders < 8:
+            yield text
+
+
+def _extract_from_file(
+    path: Path, method: str, keywords: Mapping[str, tuple[int, int] | None]
+) -> Iterator[tuple[MessageId, str]]:
+    options = {"trim_blocks": "true", "lstrip_blocks": "true"}
+    with path.open("rb") as file:
+        for _line, message, _comments, _context in extract(method, file, keywords, options=options):
+            message_id = tuple(message) if isinstance(message, (tuple, list)) else message
+            if message_id and (isinstance(message_id, tuple) or re.search(r"\w", message_id)):
+                yield message_id, path.relative_to(ROOT).as_posix()  # type: ignore[misc]
+
+
+def get_catalog_path(language: str, extension: str = "po") -> Path:
+    """Return the path of a language's catalog."""
+    return LOCALE_DIR / language / "LC_MESSAGES" / f"{DOMAIN}.{extension}"
+
+
+def load_catalog(language: str) -> Catalog:
+    """Load a language's catalog, or return an empty one if there is no file."""
+    path = get_catalog_path(language)
+    if not path.exists():
+        return Catalog(locale=language, domain=DOMAIN)
+    with path.open("rb") as file:
+        return read_po(file, locale=language, domain=DOMAIN)
+
+
+def compile_catalog(catalog: Catalog) -> bytes:
+    """Return the catalog in gettext's binary .mo format."""
+    buffer = BytesIO()
+    write_mo(buffer, catalog)
+    return buffer.getvalue()
+
+
+def update_catalog(language: str) -> None:
+    """Update and recompile a language's catalog."""
+    old_catalog = load_catalog(language)
+    comment = f"# {LANGUAGES[language]}: what the pages say. `make languages` keeps it up to date."
+    new_catalog = Catalog(
+        language,
+        DOMAIN,
+        project=DOMAIN,
+        msgid_bugs_address="",
+        last_translator="",
+        language_team="",
+        header_comment=comment,
+        creation_date=CATALOG_DATE,
+        revision_date=CATALOG_DATE,
+        charset="utf-8",
+        fuzzy=False,
+    )
+    for message_id, source in extract_messages():
+        existing = old_catalog.get(message_id if isinstance(message_id, str) else message_id[0])
+        new_catalog.add(message_id, "" if existing is None else existing.string, locations=[(source, None)])  # type: ignore[list-item]
+    path = get_catalog_path(language)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with path.open("wb") as file:
+        write_po(file, new_catalog, width=120, sort_output=True, omit_header=False, include_lineno=False)
+    get_catalog_path(language, "mo").write_bytes(compile_catalog(new_catalog))
+
+
+if __name__ == "__main__":
+    for language_code in TRANSLATED_LANGUAGES:
+        update_catalog(language_code)

@@ -1,0 +1,128 @@
+"""Following catalog changes by polling their sequence numbers."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+from unittest.mock import patch
+
+import pytest
+
+from coopnode.catalog.search.change_poller import ChangePoller
+from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.protocol.catalog.records import LISTING, PROFILE, STOCK, make_listing_key, make_stock_key
+from coopnode.storage import StorageUnavailableError, Transaction
+from coopnode.storage.tables.catalogs import CatalogTable
+from coopnode.storage.trie.collections import CollectionChanges
+from tests.unit.web.harness import LocalCoop, listing_record, stock_record
+
+
+def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
+    coop = LocalCoop(tmp_path)
+    (anna,) = coop.create("Anna")
+    store, poller = anna.core.database, ChangePoller()
+    anna.publish_records([listing_record("a", "Claw hammer")])
+    store.read(poller.mark_all_seen)
+    assert store.read(poller.poll) == []
+
+    anna.publish_records([listing_record("b", "Saw"), stock_record("b", said_ms=1, quantity_milli=1_000)])
+    removals: Any = (LISTING, make_listing_key("a"), None)
+    anna.publish_records([removals, listing_record("b", "Hand saw")])
+    ((stream, changed, seq),) = store.read(poller.poll)
+    assert (stream.member_id, seq) == (
+        anna.core.member_id,
+        store.read(lambda tables: tables.catalogs.get_last_change_seq()),
+    )
+    assert (changed[LISTING].removed, list(changed[LISTING].put)) == ([make_listing_key("a")], [make_listing_key("b")])
+    assert list(changed[STOCK].put) == [make_stock_key("b")]
+    assert store.read(poller.poll) == []
+
+    def drop_deltas(tables: Transaction) -> None:
+        stream_state = tables.catalogs.get_stream(stream)
+        assert stream_state is not None
+        tables.catalogs.delete_deltas(stream_state)
+
+    anna.publish_records([listing_record("c", "File")])
+    store.write(drop_deltas)
+    ((_, changed, _),) = store.read(poller.poll)
+    assert changed[LISTING].rewritten == [""], "the chunk is another"
+    assert {name for name, change in changed.items() if change.is_reset} == {STOCK, PROFILE}
+
+    store.write(lambda tables: tables.catalogs.clear_head(stream))
+    ((_, changed, _),) = store.read(poller.poll)
+    assert changed[LISTING].is_reset
+    coop.close()
+
+
+def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
+    coop = LocalCoop(tmp_path)
+    (anna,) = coop.create("Anna")
+    store, poller = anna.core.database, ChangePoller()
+    titles: dict[int, str] = {}
+
+    def publish_titles(changes: dict[int, str]) -> None:
+        """Publish titles; an empty title deletes the listing."""
+        titles.update(changes)
+        removals: Any = ((LISTING, make_listing_key(str(number)), None) for number, word in changes.items() if not word)
+        anna.publish_records(
+            [*removals, *(listing_record(str(number), word) for number, word in changes.items() if word)]
+        )
+
+    publish_titles(dict.fromkeys(range(3_000), "Hammer"))
+    search_indexer = SearchIndexer(tmp_path / "index", store)
+    search_indexer.catch_up_sync()
+    store.read(poller.mark_all_seen)
+
+    def update_index() -> CollectionChanges:
+        """Update the index without rebuilding it."""
+        ((stream, changed, seq),) = store.read(poller.poll)
+        with patch.object(search_indexer.index, "remove_member", side_effect=AssertionError):
+            search_indexer._apply_listing_change(stream, changed[LISTING], seq)
+        assert search_indexer.searchable_seq < seq, "not before it can be searched"
+        search_indexer._commit()
+        for word in ("Hammer", "Chisel", "Saw"):
+            assert search_indexer.search(word, 1, 0).total == list(titles.values()).count(word), word
+        return changed[LISTING]
+
+    publish_titles(dict.fromkeys(range(0, 2_900, 2), "Chisel"))
+    publish_titles(dict.fromkeys(range(1, 1_000, 3), ""))
+    assert update_index().rewritten
+    publish_titles(dict.fromkeys(range(1_000, 3_000, 50), "Saw"))
+    publish_titles(dict.fromkeys(range(1_001, 3_000, 50), ""))
+    store.write(_drop_all_deltas)
+    changed = update_index()
+    assert (len(changed.put), changed.rewritten) == (40, [])
+
+    publish_titles({3_000: "Hammer"})
+    ((stream, news, seq),) = store.read(poller.poll)
+    search_indexer._apply_listing_change(stream, news[LISTING], seq)  # Deleted again before it becomes searchable.
+    publish_titles(dict.fromkeys(range(2_000), "Saw") | {3_000: ""})
+    store.write(_drop_all_deltas)
+    assert update_index().rewritten
+    publish_titles(dict.fromkeys(range(3_000), "Chisel"))
+    changed = update_index()
+    assert changed == CollectionChanges(rewritten=changed.rewritten)
+    search_indexer.index.close()
+    coop.close()
+
+
+def _drop_all_deltas(tables: Transaction) -> None:
+    for stream_state in tables.catalogs.list_streams():
+        tables.catalogs.delete_deltas(stream_state)
+
+
+def test_failed_poll_does_not_advance_position(tmp_path: Path) -> None:
+    coop = LocalCoop(tmp_path)
+    (anna,) = coop.create("Anna")
+    store, poller = anna.core.database, ChangePoller()
+    anna.publish_records([listing_record("a", "Claw hammer")])
+    store.read(poller.mark_all_seen)
+    anna.publish_records([listing_record("b", "Saw")])
+    with (
+        patch.object(CatalogTable, "get_delta_chain", side_effect=StorageUnavailableError("away")),
+        pytest.raises(StorageUnavailableError),
+    ):
+        store.read(poller.poll)
+    ((_, changed, _),) = store.read(poller.poll)
+    assert list(changed[LISTING].put) == [make_listing_key("b")]
+    coop.close()

@@ -1,0 +1,139 @@
+"""Search from published records through the indexer and seller signals to the result."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from coopnode.catalog.models import SearchLocation, SearchQuery, SearchResults, SearchSort
+from coopnode.catalog.search import ranking, seller_signals
+from coopnode.catalog.search.indexer import SearchIndexer
+from coopnode.catalog.search_service import SearchService
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
+from coopnode.storage import Transaction
+from tests.support.members import InMemoryCoop
+
+Row = tuple[str, bytes, dict[str, Any] | None]
+MUNICH = {"lat_e7": 481_371_540, "lon_e7": 115_761_240}
+
+
+@pytest.fixture
+def anna(net: InMemoryCoop) -> NodeContext:
+    net.create_coop("anna")
+    return net["anna"].context
+
+
+def publish(core: NodeContext, *rows: Row) -> PostCommit:
+    def put(tables: Transaction) -> PostCommit:
+        encoded = [
+            (name, key, None if value is None else records.encode_record(name, key, value)) for name, key, value in rows
+        ]
+        tables.pending_edits.add(encoded)
+        news: PostCommit = core.publish(tables)
+        return news
+
+    return core.write(put)
+
+
+def listing(sku: str, title: str) -> Row:
+    return LISTING, records.make_listing_key(sku), {"title": title, "price_minor": 100, "currency": "EUR"}
+
+
+def stock(sku: str, quantity: int) -> Row:
+    return STOCK, records.make_stock_key(sku), {"quantity_milli": quantity * 1_000, "said_ms": 1}
+
+
+@pytest.fixture
+def search_indexer(anna: NodeContext) -> Iterator[SearchIndexer]:
+    publish(anna, listing("a", "Wheat flour"), listing("b", "Rye flour"), stock("a", 3), stock("b", 0))
+    publish(anna, (PROFILE, PROFILE_KEY, {"name": "Anna", "place": MUNICH}))
+    started = SearchIndexer(anna.data_dir.index, anna.database)
+    started.catch_up_sync()
+    yield started
+    started.index.close()
+
+
+def run_search(core: NodeContext, follower: SearchIndexer, text: str = "", **options: Any) -> SearchResults:
+    service = SearchService(follower, core)
+    return core.database.read(service.search, SearchQuery(text, **options))
+
+
+def test_stock_and_locations_are_loaded_at_startup(anna: NodeContext, search_indexer: SearchIndexer) -> None:
+    assert [product.offer.sku for product in run_search(anna, search_indexer, "flour", in_stock=True).products] == ["a"]
+    near = SearchLocation(482_000_000, 115_761_240)
+    (first, _) = run_search(anna, search_indexer, "flour", near=near, sort=SearchSort.DISTANCE).products
+    assert first.offer.distance_m is not None
+    assert 6_900 < first.offer.distance_m < 7_100
+    assert run_search(anna, search_indexer, "flour", near=SearchLocation(482_000_000, 115_761_240, 5_000)).total == 0
+
+
+def test_explanation_uses_stored_seller_data(anna: NodeContext, search_indexer: SearchIndexer) -> None:
+    for product in run_search(anna, search_indexer, "flour", explain=True).products:
+        assert sum(reason.points for reason in product.score_components) == product.offer.score
+        assert [reason.name for reason in product.score_components][-1] == "rank_fresh", "published just now"
+
+
+def test_all_offers_of_product_can_be_listed(anna: NodeContext, search_indexer: SearchIndexer) -> None:
+    service = SearchService(search_indexer, anna)
+    product = anna.database.read(service.search, SearchQuery("wheat")).products[0]
+    assert [offer.sku for offer in anna.database.read(service.find_offers, product.product_id)] == ["a"]
+
+
+async def test_stock_changes_need_no_index_commit(anna: NodeContext, search_indexer: SearchIndexer) -> None:
+    writer = ThreadPoolExecutor(1)
+
+    async def on_writer(function: Callable[..., Any], *args: Any) -> Any:
+        return await asyncio.get_running_loop().run_in_executor(writer, lambda: function(*args))
+
+    search_indexer._run_on_writer = on_writer
+    checkpoint = search_indexer.index.checkpoint
+    changes: list[tuple[list[Row], list[str]]] = [
+        ([stock("a", 0), stock("b", 2)], ["b"]),
+        ([(STOCK, records.make_stock_key("b"), None)], []),
+        ([stock(f"{number}", 1) for number in range(3_000)] + [stock("a", 1)], ["a"]),
+    ]
+    for rows, expected in changes:
+        for published in publish(anna, *rows).published:
+            search_indexer.submit_change(published.head.stream, published.changed, published.change_seq)
+        await asyncio.gather(*search_indexer._jobs)
+        assert [
+            product.offer.sku for product in run_search(anna, search_indexer, "flour", in_stock=True).products
+        ] == expected
+    for published in publish(anna, (PROFILE, PROFILE_KEY, {"name": "Anna"})).published:
+        search_indexer.submit_change(published.head.stream, published.changed, published.change_seq)
+    await asyncio.gather(*search_indexer._jobs)
+    assert search_indexer.locations == {}
+    assert search_indexer.index.checkpoint == checkpoint
+    writer.shutdown()
+
+
+def test_distance_calculation_and_bounds() -> None:
+    place = (MUNICH["lat_e7"], MUNICH["lon_e7"])
+    berlin = SearchLocation(525_200_000, 134_050_000)
+    assert seller_signals.compute_distance_m(berlin, place) == pytest.approx(504_000, rel=0.01)
+    assert seller_signals.compute_distance_m(SearchLocation(525_200_000, 134_050_000, 100_000), place) is None, (
+        "too far north to be looked at"
+    )
+    assert seller_signals.compute_distance_m(SearchLocation(0, 1_799_999_999), (0, -1_799_999_999)) == 0, (
+        "across the date line"
+    )
+
+
+def test_seller_score_components() -> None:
+    names = [
+        reason.name
+        for reason in ranking.explain_seller_score(
+            ranking.DEFAULT_WEIGHTS, criteria_count=2, age_ms=5, distance_m=9, within_m=90
+        )
+    ]
+    assert names == ["rank_near", "rank_fresh"], "criteria count for nothing unless the members vote so"
+    assert ranking.explain_seller_score(ranking.DEFAULT_WEIGHTS, age_ms=10**9, distance_m=90, within_m=90) == ()
+    custom_weights = ranking.get_weights({"rank_criterion": 15})
+    assert ranking.explain_seller_score(custom_weights, criteria_count=2)[0].points == 3_000

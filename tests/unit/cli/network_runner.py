@@ -1,0 +1,74 @@
+"""CLI runners for the members of an in-memory co-op whose clock the test controls."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+import pytest
+
+from coopnode.cli import context
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.rpc import ResultT, RpcRequest, get_result_type
+from coopnode.core.rpc import require_operation
+from coopnode.node.registry import OPERATIONS
+from tests.support.members import InMemoryCoop
+from tests.unit.cli.runner import NodeCli
+
+# Fields that a running node adds to its status.
+RUNTIME_STATUS = {"url": "http://shop.test", "peers": 0, "vitals": {"reasons": []}}
+
+
+class InMemoryRpcClient:
+    """Runs operations on an in-memory node in place of the control socket."""
+
+    is_running = True
+
+    def __init__(self, net: InMemoryCoop, name: str) -> None:
+        self._net = net
+        self._name = name
+
+    def call(self, name: str, /, **arguments: Any) -> Any:
+        operation, core = require_operation(name), self._net[self._name].context
+        if operation.is_read_only:
+            response = core.database.read(operation.run, core, **arguments)[0]
+            return response | RUNTIME_STATUS if name == "status" else response
+        return self._net.run_operation(self._name, operation.run, **arguments)
+
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        operation, context = OPERATIONS[type(request)], self._net[self._name].context
+        if operation.is_read_only:
+            result, _ = context.database.read(operation.run, context, request)
+        else:
+            result = self._net.run_operation(self._name, operation.run, request)
+        decoded: ResultT = msgspec.msgpack.decode(msgspec.msgpack.encode(result), type=get_result_type(type(request)))
+        return decoded
+
+    def close(self) -> None:
+        """Do nothing; the client holds no resources."""
+
+
+class NetworkCliRunner(NodeCli):
+    """Runs commands against an in-memory node."""
+
+    def __init__(self, net: InMemoryCoop, name: str) -> None:
+        super().__init__(net.path / f"desk of {name}")
+        self.home = net.path / name
+
+    def run_ok(self, *args: str) -> str:
+        """Run a command that must succeed and return its output."""
+        result = self.invoke(*args)
+        assert result.exit_code == 0, result.output
+        return result.stdout
+
+
+def create_cli_runners(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, *names: str) -> list[NetworkCliRunner]:
+    """Create a co-op and return a CLI runner for each member."""
+
+    def connect(folder: DataDirectory, passphrase: Callable[[], str | None]) -> InMemoryRpcClient:
+        return InMemoryRpcClient(net, folder.path.name)
+
+    monkeypatch.setattr(context, "connect", connect)
+    net.create_coop(*names)
+    return [NetworkCliRunner(net, name) for name in names]

@@ -1,0 +1,168 @@
+"""Tests for `coopnode coop`, `policy` and `minutes`."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from coopnode.cli.commands.coop import CHARTERS
+from coopnode.core.charter_presets import CHARTER_PRESETS
+from tests.support.members import InMemoryCoop
+from tests.support.voting import advance_time, run_poll
+from tests.unit.cli.network_runner import NetworkCliRunner, create_cli_runners
+from tests.unit.cli.runner import NodeCli
+
+NAMES = ("anna", "bert", "carl")
+YES = dict.fromkeys(NAMES, "yes")
+
+
+@pytest.fixture
+def members(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> dict[str, NetworkCliRunner]:
+    return dict(zip(NAMES, create_cli_runners(net, monkeypatch, *NAMES), strict=True))
+
+
+def submit_application(net: InMemoryCoop, name: str) -> None:
+    """Add an applicant who is not admitted automatically."""
+    net.create_member(name)
+    net.join(name, net.create_invitation("anna"))
+    advance_time(net, 2)
+
+
+def test_charter_help_matches_templates() -> None:
+    assert {name: template.description for name, template in CHARTER_PRESETS.items()} == CHARTERS
+
+
+@pytest.mark.parametrize("charter", CHARTERS)
+def test_create_coop_with_charter(tmp_path_factory: pytest.TempPathFactory, charter: str) -> None:
+    member = NodeCli(tmp_path_factory.mktemp(charter)).init_node(coop=False)
+    assert CHARTERS[charter] in member.invoke("coop", "found", "Valley", "--charter", charter).stdout
+    seconders = next(parameter for parameter in member.run_json("policy")["policy"] if parameter["name"] == "seconders")
+    assert seconders["value"] == CHARTER_PRESETS[charter].policy.get("seconders", 0)
+
+
+def test_unknown_charter_is_rejected(tmp_path_factory: pytest.TempPathFactory) -> None:
+    member = NodeCli(tmp_path_factory.mktemp("wrong")).init_node(coop=False)
+    assert member.invoke("coop", "found", "Valley", "--charter", "pirates").exit_code == 2
+
+
+def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, bert, _ = members.values()
+    assert anna.run_ok("coop", "applications") == "0 applications.\n"
+    assert "no criterion" in anna.run_failing("coop", "vouch", "bert", "local")
+    for name, value in (("criterion_local", "Is it near?"), ("attesters", 1), ("admission", "vote")):
+        run_poll(net, YES, effect={"what": "set", "name": name, "value": value})
+    submit_application(net, "dora")
+    output = anna.run_ok("coop", "applications")
+    assert "dora" in output
+    assert "local" in output
+    assert "--admit" in output
+    assert "Nobody can vouch for itself" in anna.run_failing(
+        "coop", "vouch", anna.run_json("status")["member"], "local"
+    )
+    assert "there is local" in anna.run_failing("coop", "vouch", "dora", "fresh")
+    confirmation = bert.run_ok("coop", "vouch", "dora", "local", "--why", "I know the place")
+    assert confirmation.startswith("You vouch for dora until ")
+    assert confirmation.endswith(": Is it near?\n")
+    advance_time(net, 2)
+    assert anna.run_json("coop", "applications")["applications"][0]["unmet"] == []
+    poll = anna.run_ok("vote", "propose", "Admit Dora", "--admit", "dora", "--closes", "3s").splitlines()[-1]
+    advance_time(net, 1)
+    for member in members.values():
+        member.run_ok("vote", "cast", poll, "yes")
+    advance_time(net)
+    assert anna.run_ok("coop", "applications") == "0 applications.\n"
+    assert [entry["criteria"] for entry in anna.run_json("coop", "roster")["members"]][-1] == ["local"]
+    assert "do not vouch for" in bert.run_ok("coop", "vouch", net["dora"].member_id.hex(), "local", "--until", "0")
+
+
+def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, bert, _ = members.values()
+    assert bert.invoke("coop", "leave", stdin="n\n").exit_code == 1
+    advance_time(net, 2)
+    assert "3 members" in anna.run_ok("coop", "roster")
+    assert "with the next page" in bert.run_ok("coop", "leave", "--yes", "--why", "We close")
+    advance_time(net, 2)
+    assert anna.run_ok("coop", "roster").endswith(
+        "2 members, 2 with a vote.\n1 former member: `coopnode coop roster --all`.\n"
+    )
+    assert "left" in anna.run_ok("coop", "roster", "--all")
+    assert "Only a vote can take it in again" in bert.run_failing("vote", "propose", "Hello?")
+    assert "Co-op: North, left" in bert.run_ok("status")
+
+
+def test_reactivate_and_reconvene(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna, *_ = members.values()
+    assert "not dormant" in anna.run_failing("coop", "wake")
+    assert anna.invoke("coop", "reconvene", stdin="\n").exit_code == 1
+    output = anna.run_ok("coop", "reconvene", "--yes")
+    assert output == (
+        "1 member of 2 needed calls for it.\n"
+        "When there are enough, the tellers have 5 seconds to come back; then the others go on.\n"
+    )
+
+
+def test_policy_shows_values_and_history(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna = members["anna"]
+    run_poll(net, YES, effect={"what": "set", "name": "fee_bp", "value": 80})
+    run_poll(net, YES, effect={"what": "set", "name": "fee_bp", "value": 150})
+    output = anna.run_ok("policy")
+    assert "fee_bp" in output
+    assert "quota_" not in output
+    assert "12 quotas stand as they come" in output
+    assert "quota_" in anna.run_ok("policy", "--all")
+    history = anna.run_ok("policy", "fee", "--history")
+    assert "It can be from 0 % to 20 %; one decision may set it from 0.5 % to 2.5 %." in history
+    assert [line.split()[2:5] for line in history.splitlines()[-3:]] == [
+        ["0", "0", "%"],
+        ["4", "0.8", "%"],
+        ["6", "1.5", "%"],
+    ]
+    assert "invitation, vote" in anna.run_ok("policy", "admission")
+    assert "coopnode policy" in anna.run_failing("policy", "weather")
+    assert anna.invoke("policy", "--history").exit_code == 2
+
+
+def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
+    anna = members["anna"]
+    run_poll(net, {"anna": "yes", "bert": "yes"}, title="<b>Open</b> on Mondays?")
+    output = anna.run_ok("minutes")
+    assert output.startswith("Minutes of North\n\nCharter, 15 Jan 2027, 08:00 UTC\n  The co-op is founded by anna.\n")
+    assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
+    assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
+    assert anna.run_ok("minutes", "--page", "4").count("\nPage ") == 1
+    assert "There is no page 99" in anna.run_failing("minutes", "--page", "99")
+    last = anna.invoke("minutes", "--limit", "1")
+    assert last.stdout.count("UTC\n") == 1
+    assert "4 earlier pages not shown" in last.stderr
+    assert [block["page"] for block in anna.run_json("minutes", "--since", "3")["pages"]] == [3, 4]
+    assert anna.run_json("minutes", "--since", "2027-01-16")["pages"] == []
+    assert len(anna.run_json("minutes", "--since", "2027-01-15")["pages"]) == 5
+    assert "is not a day" in anna.run_failing("minutes", "--since", "2027-02-30")
+    assert "write 20s" in anna.run_failing("minutes", "--since", "yesterday")
+    path = anna.work_dir / "minutes.html"
+    assert "5 pages" in anna.invoke("minutes", "--html", str(path)).stderr
+    text = path.read_text("utf-8")
+    assert "&lt;b&gt;Open&lt;/b&gt;" in text
+    assert "<b>" not in text
+
+
+@pytest.mark.on_file
+def test_minutes_verify_reports_checks_and_detects_corruption(
+    net: InMemoryCoop, members: dict[str, NetworkCliRunner]
+) -> None:
+    anna = members["anna"]
+    run_poll(net, YES)
+    expected = "4 pages and the signatures on them checked; 1 count made again; everything is right.\n"
+    assert anna.run_ok("minutes", "verify") == expected
+    assert anna.run_json("minutes", "verify")["sound"] is True
+    with closing(sqlite3.connect(net["anna"].context.data_dir.database)) as db, db:
+        (data,) = db.execute("SELECT data FROM page WHERE slot = 3").fetchone()
+        middle = len(data) // 2
+        corrupted = data[:middle] + bytes([data[middle] ^ 1]) + data[middle + 1 :]
+        db.execute("UPDATE page SET data = ? WHERE slot = 3", (corrupted,))
+    result = anna.invoke("minutes", "verify")
+    assert result.exit_code == 1
+    assert "Page 3 is wrong: " in result.stdout
+    assert anna.invoke("minutes", "verify", "--json").exit_code == 1

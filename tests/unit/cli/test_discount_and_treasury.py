@@ -1,0 +1,73 @@
+"""Tests for the discount and treasury commands without a running node."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from coopnode.protocol.treasury.accounts import BilledAmounts
+from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
+from coopnode.treasury import statements
+from tests.unit.cli.runner import NodeCli
+
+
+@pytest.fixture
+def member(tmp_path: Path) -> NodeCli:
+    return NodeCli(tmp_path).init_node()
+
+
+def test_discounts_are_added_and_removed(member: NodeCli) -> None:
+    assert "You give members no discount so far" in member.invoke("discount", "list").stdout
+    sack = ("--price", "18,50", "--sku", "flour-25", "--from-packs", "4", "--until", "2999-12-31")
+    assert member.invoke("discount", "set", "By the sack", *sack).exit_code == 0
+    assert member.invoke("discount", "set", "Give and take", "--percent", "7.5", "--mutual").exit_code == 0
+    output = member.invoke("discount", "list").stdout
+    for text in ("now 18.50 EUR", "flour-25, from 4 packs on, until 2999-12-31", "7.5 %", "who gives as much back"):
+        assert text in output
+    assert [discount["who"] for discount in member.run_json("discount", "list")["discounts"]] == ["members", "mutual"]
+    assert member.invoke("discount", "remove", "by the sack").exit_code == 0
+    assert "no discount called 'By the sack'" in member.run_failing("discount", "remove", "By the sack")
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ((), "Say either"),
+        (("--percent", "120"), "100 at most"),
+        (("--percent", "5", "--until", "tomorrow"), "like 2026-12-31"),
+        (("--percent", "5", "--criterion", "tall"), "no such criterion"),
+        (("--percent", "5", "--mutual", "--criterion", "tall"), "only one of"),
+    ],
+)
+def test_invalid_discount_is_rejected(member: NodeCli, options: tuple[str, ...], message: str) -> None:
+    assert message in member.run_failing("discount", "set", "x", *options)
+
+
+def test_treasury_report_is_shown_and_only_treasurer_can_record(member: NodeCli) -> None:
+    assert "Nothing was sold and nothing was booked" in member.invoke("purse", "show").stdout
+    assert member.invoke("purse", "cost", "6.50", "--text", "small server").exit_code == 0
+    output = member.invoke("purse", "show").stdout
+    assert "1 of 1 members say that their nodes cost 6.50 EUR a month." in output
+    assert "Only the treasurer" in member.run_failing("purse", "book", "contribution", "250", "--name", "Mill")
+    assert "is no time" in member.run_failing("purse", "show", "soon")
+    assert member.invoke("purse", "export", "--form", "csv").stdout.startswith("date,what,who,amount")
+
+
+def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert "Nothing stands on it." in member.invoke("purse", "bill").stdout
+    me, other = bytes.fromhex(member.run_json("purse", "bill")["member"]), b"o" * 20
+    line, mismatch = (
+        StatementLine(202612, "EUR", other, me, BilledAmounts(10_000)),
+        StatementDiscrepancy(202612, "EUR", me, other, BilledAmounts(700), BilledAmounts()),
+    )
+    bills = {(me, "EUR"): MemberStatement(bought_minor=10_000, fee_minor=200), (other, "EUR"): MemberStatement(10_000)}
+    monkeypatch.setattr(
+        statements, "load_statements", lambda *_: StatementRun(bills, (line,), (mismatch,), {"EUR": 200})
+    )
+    output = member.invoke("purse", "bill", "2026-12").stdout
+    for text in ("bill of 2026-12 for", "To pay to the co-op: 102.00 EUR", "-102.00 EUR", "7.00 EUR go on the bill"):
+        assert text in output
+    assert "To get from the co-op: 100.00 EUR" in member.invoke("purse", "bill", "--member", other.hex()).stdout
+    assert ",EUR,0.00,0.00,100.00,0.00,2.00,-102.00,-102.00" in member.invoke("purse", "bill", "--csv").stdout
+    assert "Only the treasurer" in member.run_failing("purse", "settle", other.hex(), "2026-12")

@@ -1,0 +1,47 @@
+"""Tests for `coopnode doctor`."""
+
+from __future__ import annotations
+
+import sqlite3
+from pathlib import Path
+
+import pytest
+
+from tests.unit.cli.runner import VALID_CSV, NodeCli
+
+
+@pytest.fixture
+def member(tmp_path: Path) -> NodeCli:
+    member = NodeCli(tmp_path).init_node()
+    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    return member
+
+
+def corrupt_database(member: NodeCli) -> None:
+    with sqlite3.connect(member.home / "node.db") as database:
+        database.execute("DELETE FROM chunk_entries")
+    database.close()
+
+
+def test_healthy_node_reports_no_problems(member: NodeCli) -> None:
+    result = member.invoke("doctor")
+    assert result.exit_code == 0
+    assert result.stdout.splitlines()[-1] == "Nothing is wrong."
+    assert member.run_json("doctor")["healthy"] is True
+
+
+@pytest.mark.on_file
+def test_damaged_node_is_repaired(member: NodeCli) -> None:
+    corrupt_database(member)
+    result = member.invoke("doctor", "--long")
+    assert result.exit_code == 1
+    assert "WRONG  1 catalogue is not what its member has signed. Your own is among them." in result.stdout
+    assert "coopnode doctor --repair" in result.stdout
+    repair = member.invoke("doctor", "--repair")
+    assert repair.exit_code == 0, repair.output
+    assert "set-aside" in repair.stdout
+    assert member.list_skus() == ["A1", "B2"]
+
+
+def test_directory_without_a_node_is_reported(tmp_path: Path) -> None:
+    assert "There is no node in" in NodeCli(tmp_path).run_failing("doctor")

@@ -1,0 +1,48 @@
+"""Tests for the group buy commands."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.sales.orders import seller
+from tests.unit.cli.test_order import open_offline_cli
+from tests.unit.sales import group_buy_environment
+from tests.unit.sales.group_buy_environment import GroupBuyEnvironment
+
+
+@pytest.fixture
+def group(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
+    group = group_buy_environment.create_environment(tmp_path)
+    yield group
+    group.net.close()
+
+
+def test_member_joins_and_leaves(group: GroupBuyEnvironment) -> None:
+    group_buy = group.open_group_buy(may_leave=True, text="Cold pressed.")
+    cora = open_offline_cli(group, "cora")
+    assert cora.invoke("pool", "join", "olive", "6").stdout == (
+        "Your share: 6 pieces, at most 5.30 EUR each. It is binding.\n"
+    )
+    assert "1 pool." in cora.invoke("pool", "list").stdout
+    output = cora.invoke("pool", "show", group_buy).stdout
+    assert "from anna, organised by bert" in output
+    assert "Cold pressed." in output
+    assert "You are no longer in it" in cora.invoke("pool", "leave", "olive").stdout
+    assert "no share" in cora.run_failing("pool", "leave", "olive")
+    assert "Only the organiser" in cora.run_failing("pool", "close", "olive")
+
+
+def test_organizer_opens_inspects_and_closes(group: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(seller, "require_synced", lambda core: None)
+    group.open_group_buy()
+    group.join("olive", cora=24)
+    bert = open_offline_cli(group, "bert")
+    assert "cora" in bert.invoke("pool", "show", "olive").stdout
+    output = bert.invoke("pool", "open", "anna", "oil", "--title", "Oil", "--pieces", "12", "--price", "5.50").stdout
+    assert "at most. 12 more pieces are needed" in output.replace("5.50 EUR ", "")
+    assert bert.invoke("pool", "close", "olive").stdout == "Closed, and ordered from anna.\n"
+    assert "has been closed" in bert.run_failing("pool", "close", "olive")
+    assert "called it off" in bert.invoke("pool", "close", "oil", "--off").stdout

@@ -1,0 +1,278 @@
+"""Tests for `coopnode stock import`, which is atomic and reports each invalid row."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from coopnode.cli.rpc_local import LocalRpcClient
+from coopnode.common.data_dir import DataDirectory
+from coopnode.inventory.importers import pipeline as import_pipeline
+from tests.unit.cli.runner import CSV_HEADER, INVALID_CSV, VALID_CSV, NodeCli
+
+EXAMPLE_INVENTORIES = Path(__file__).parents[3] / "examples" / "stocks"
+
+
+@pytest.fixture
+def member(tmp_path: Path) -> NodeCli:
+    return NodeCli(tmp_path).init_node()
+
+
+def test_invalid_row_aborts_the_import(member: NodeCli) -> None:
+    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    before = member.run_json("status")["own_head"]
+    result = member.invoke("stock", "import", member.write_file(INVALID_CSV))
+    assert result.exit_code == 1
+    errors = result.stderr.splitlines()
+    assert errors[0].startswith("row 3: ")
+    assert "title" in errors[0]
+    assert errors[1].startswith("row 4: ")
+    assert "minus one" in errors[1]
+    assert "2 bad rows: nothing was changed" in errors[2]
+    assert member.list_skus() == ["A1", "B2"]
+    assert member.run_json("status")["own_head"] == before
+
+
+def test_unreadable_file_suggests_a_readable_location(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
+    def deny_access(path: Path, *_: str) -> None:
+        raise PermissionError(13, "Permission denied", str(path))
+
+    file = member.write_file(VALID_CSV)
+    monkeypatch.setattr(Path, "open", deny_access)  # File permissions do not apply to root.
+    assert f"may not read {file}. Copy it to where it may" in member.run_failing("stock", "import", file)
+
+
+def test_keep_going_imports_valid_rows(member: NodeCli) -> None:
+    result = member.invoke("stock", "import", member.write_file(INVALID_CSV), "--keep-going")
+    assert result.exit_code == 0
+    assert result.stderr.startswith("row 3: ")
+    assert result.stdout == "2 articles imported, 2 bad rows left out.\n"
+    assert member.list_skus() == ["A1", "D4"]
+
+
+def test_json_report(member: NodeCli) -> None:
+    report = member.run_json("stock", "import", member.write_file(INVALID_CSV), "--keep-going")
+    assert (report["articles"], report["bad"], report["imported"]) == (2, 2, True)
+    assert report["bad_rows"][0].startswith("row 3: ")
+    result = member.invoke("stock", "import", member.write_file(INVALID_CSV), "--json")
+    assert result.exit_code == 1
+    assert '"imported": false' in result.stdout
+
+
+def test_dry_run_changes_nothing(member: NodeCli) -> None:
+    assert member.invoke("stock", "import", member.write_file(VALID_CSV), "--dry-run").stdout.splitlines() == [
+        "     sku  title     price  stock  also changed",
+        "new  A1   Bread  4.20 EUR     12",
+        "new  B2   Flour  1.10 EUR    2.5",
+        "2 new, 0 changed, 0 not in the file, 0 the same. What is not in the file stays as it is.",
+        "2 articles would be imported.",
+    ]
+    assert "2 bad rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV), "--dry-run")
+    assert member.invoke("stock", "import", member.write_file(INVALID_CSV), "--dry-run", "--keep-going").exit_code == 0
+    assert member.list_skus() == []
+
+
+def test_dry_run_shows_old_and_new_values(member: NodeCli) -> None:
+    member.invoke("stock", "import", member.write_file(VALID_CSV + "C3,Salt,0.99,EUR,1\nD4,Oil,9.90,EUR,4\n"))
+    path = member.write_file(
+        CSV_HEADER + "A1,Bread,4.50,EUR,12\nB2,Fine flour,1.10,EUR,3\nD4,Oil,9.90,EUR,4\nE5,Tea,3,EUR,1\n"
+    )
+    report = member.run_json("stock", "import", path, "--dry-run")
+    assert [report[name] for name in ("new", "changed", "same", "missing")] == [1, 2, 1, 1]
+    assert report["differences"] == [
+        {"sku": "E5", "what": "new", "title": "Tea", "price": "3.00 EUR", "quantity": "1"},
+        {
+            "sku": "A1",
+            "what": "changed",
+            "title": "Bread",
+            "fields": ["price_minor"],
+            "price": "4.50 EUR",
+            "price_before": "4.20 EUR",
+        },
+        {
+            "sku": "B2",
+            "what": "changed",
+            "title": "Fine flour",
+            "fields": ["title"],
+            "quantity": "3",
+            "quantity_before": "2.5",
+        },
+        {"sku": "C3", "what": "missing", "title": "Salt", "price_before": "0.99 EUR"},
+    ]
+    assert "4.20 EUR -> 4.50 EUR" in member.invoke("stock", "import", path, "--dry-run").stdout
+
+
+def test_import_replaces_matching_skus_and_keeps_others(member: NodeCli) -> None:
+    member.invoke("stock", "import", member.write_file(VALID_CSV))
+    member.invoke("stock", "import", member.write_file(CSV_HEADER + "B2,Fine flour,1.20,EUR,9\nC3,Salt,0.99,EUR,1\n"))
+    products = member.run_json("stock", "list")["articles"]
+    assert [(product["sku"], product["title"]) for product in products] == [
+        ("A1", "Bread"),
+        ("B2", "Fine flour"),
+        ("C3", "Salt"),
+    ]
+
+
+def test_file_with_only_invalid_rows(member: NodeCli) -> None:
+    path = member.write_file(CSV_HEADER + "A1,,4.20,EUR,12\n")
+    assert "1 bad row: nothing was changed" in member.run_failing("stock", "import", path)
+    assert member.invoke("stock", "import", path, "--keep-going").stdout == "0 articles imported, 1 bad row left out.\n"
+
+
+def test_error_list_is_truncated(member: NodeCli) -> None:
+    path = member.write_file(CSV_HEADER + "".join(f"A{number},,1,EUR,1\n" for number in range(150)))
+    result = member.invoke("stock", "import", path)
+    assert result.stderr.count("row ") == import_pipeline.MAX_REPORTED_BAD_ROWS
+    assert "... and 50 more bad rows." in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("content", "args", "cause"),
+    [
+        ("one,two\n1,2\n", (), "no header row"),
+        ("", (), "empty"),
+        ("<html>", (), "is a web page"),
+        (VALID_CSV, ("--format", "shopify"), "not a product export of Shopify"),
+        (VALID_CSV, ("--format", "lotus"), "not a format"),
+    ],
+)
+def test_unreadable_files_are_rejected(member: NodeCli, content: str, args: tuple[str, ...], cause: str) -> None:
+    assert cause in member.run_failing("stock", "import", member.write_file(content), *args)
+
+
+def test_missing_file_is_reported(member: NodeCli) -> None:
+    assert "There is no file" in member.run_failing("stock", "import", str(member.work_dir / "none.csv"))
+    assert "is a folder" in member.run_failing("stock", "import", str(member.work_dir))
+
+
+def test_configured_currency_is_the_default(member: NodeCli) -> None:
+    path = member.write_file("sku,title,price\nA1,Bread,420\n")
+    member.invoke("stock", "import", path, COOPNODE_CURRENCY="JPY")
+    assert member.run_json("stock", "list")["articles"][0]["price"] == "420 JPY"
+    member.invoke("stock", "import", path, "--currency", "KWD")
+    assert member.run_json("stock", "list")["articles"][0]["price"] == "420.000 KWD"
+
+
+def test_batches_are_limited_by_records_and_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(import_pipeline, "BATCH_RECORDS", 3)
+    small = [("listing", b"k", b"v")] * 7
+    assert [len(batch) for batch in import_pipeline.batch_records(small)] == [3, 3, 1]
+    monkeypatch.setattr(import_pipeline, "BATCH_BYTES", 20)
+    large = [("listing", b"k", b"v" * 15)] * 3
+    assert [len(batch) for batch in import_pipeline.batch_records(large)] == [2, 1]
+
+
+def test_concurrent_import_is_rejected(member: NodeCli) -> None:
+    with import_pipeline.acquire_import_lock(DataDirectory(member.home)):
+        assert "Another import" in member.run_failing("stock", "import", member.write_file(VALID_CSV))
+    assert member.invoke("stock", "import", member.write_file(VALID_CSV)).exit_code == 0
+
+
+def test_interrupted_import_leaves_no_changes(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
+    class PowerCutError(BaseException):
+        pass
+
+    call = LocalRpcClient.call
+
+    def interrupted(self: LocalRpcClient, name: str, /, **arguments: object) -> object:
+        if name == "import.finish":
+            raise PowerCutError
+        return call(self, name, **arguments)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(LocalRpcClient, "call", interrupted)
+        with pytest.raises(PowerCutError):
+            member.invoke("stock", "import", member.write_file(VALID_CSV))
+    assert member.list_skus() == []
+    member.invoke("stock", "import", member.write_file(CSV_HEADER + "C3,Salt,0.99,EUR,1\n"))
+    assert member.list_skus() == ["C3"]
+
+
+@pytest.mark.parametrize("path", sorted(EXAMPLE_INVENTORIES.glob("*.csv")), ids=lambda path: path.stem)
+def test_example_inventories_import_cleanly(member: NodeCli, path: Path) -> None:
+    report = member.run_json("stock", "import", str(path))
+    assert report["bad"] == 0
+    assert member.run_json("stock", "list")["total"] == report["articles"] > 50
+
+
+@pytest.mark.parametrize("extension", ["csv", "ndjson", "xml", "tsv", "jsonld", "ubl.xml"])
+def test_export_import_round_trip_changes_nothing(member: NodeCli, extension: str) -> None:
+    member.invoke("stock", "import", str(EXAMPLE_INVENTORIES / "mill-and-bakery.csv"))
+    member.invoke("stock", "import", member.write_file(CSV_HEADER + "=1+1,-5 % on <b>bread</b>,4.20,EUR,1.234\n"))
+    before = member.run_json("status")["own_head"]
+    file = member.work_dir / f"all.{extension}"
+    written = member.invoke("stock", "export", str(file)).stdout
+    assert written == f"{len(member.list_skus())} articles written to {file}.\n"
+    differences = member.run_json("stock", "import", str(file), "--dry-run")
+    assert (differences["new"], differences["changed"], differences["missing"], differences["bad"]) == (0, 0, 0, 0)
+    assert differences["same"] == len(member.list_skus()) > 50
+    member.invoke("stock", "import", str(file))
+    assert member.run_json("status")["own_head"] == before
+
+
+def test_invalid_export_target_is_reported(member: NodeCli) -> None:
+    assert "cannot be written" in member.run_failing("stock", "export", str(member.work_dir / "nowhere" / "stock.csv"))
+    assert "Name a format" in member.run_failing("stock", "export", str(member.work_dir / "stock"))
+
+
+POS_EXPORT = Path(__file__).parents[3] / "examples" / "formats" / "till-export.csv"
+
+
+def test_column_mapping_is_suggested_corrected_and_saved(member: NodeCli) -> None:
+    assert "Say which column is what (--map)" in member.run_failing("stock", "import", str(POS_EXPORT))
+    answers = "WGr=colour\nWGr=title\nWarenbezeichnung=title\n\n"
+    result = member.invoke("stock", "import", str(POS_EXPORT), "--map", stdin=answers)
+    assert result.exit_code == 0, result.stderr
+    assert "VK brutto         price" in result.stdout
+    assert "'colour' is nothing that a column can be" in result.stderr
+    assert result.stdout.endswith("3 articles imported.\n")
+    assert member.list_skus() == ["4711", "4712", "4713"]
+    second_file = member.write_file("Nr;Warenbezeichnung;VK brutto;Strichcode;Best.;WGr\n4714;Salz;1,20;;7;x\n")
+    assert member.invoke("stock", "import", second_file).exit_code == 0
+    assert member.list_skus() == ["4711", "4712", "4713", "4714"]
+
+
+def test_columns_can_be_mapped_with_options(member: NodeCli) -> None:
+    path = member.write_file("x;y;z\nA1;Bread;4\n")
+    assert "names no column" in member.run_failing("stock", "import", path, "--column", "q=title")
+    assert member.invoke("stock", "import", path, "--column", "x=sku", "--column", "y=title").exit_code == 0
+    assert member.list_skus() == ["A1"]
+
+
+def test_sidecar_file_defines_column_mapping(member: NodeCli) -> None:
+    path = member.write_file("x;y;z\nA1;Bread;4,20\n")
+    member.write_file('"X" = "sku"\n"z" = "price"\n', "stock.csv.columns.toml")
+    assert "one column must be the name of the article" in member.run_failing("stock", "import", path)
+    member.write_file('"X" = "sku"\n"Y" = "title"\n"z" = "price"\n', "stock.csv.columns.toml")
+    assert member.invoke("stock", "import", path).exit_code == 0
+    assert member.run_json("stock", "list")["articles"][0]["price"] == "4.20 EUR"
+    member.write_file("=", "stock.csv.columns.toml")
+    assert "stock.csv.columns.toml cannot be read" in member.run_failing("stock", "import", path)
+
+
+def test_inventory_file_sets_quantities_of_imported_products(member: NodeCli) -> None:
+    products, inventory = (str(POS_EXPORT.with_name(f"shopify-{name}.csv")) for name in ("products", "inventory"))
+    result = member.invoke("stock", "import", inventory)
+    assert "3 quantities left out: no article has that sku." in result.stderr
+    assert member.list_skus() == []
+    member.invoke("stock", "import", products)
+    assert member.run_json("stock", "import", inventory)["said"] == 3
+    assert {product["sku"]: product["quantity"] for product in member.run_json("stock", "list")["articles"]} == {
+        "SH-M": "5",
+        "SH-L": "3",
+    }
+
+
+@pytest.mark.parametrize("path", sorted(POS_EXPORT.parent.iterdir()), ids=lambda path: path.name)
+def test_every_format_can_be_imported(member: NodeCli, path: Path) -> None:
+    if path.name not in (POS_EXPORT.name, "shopify-inventory.csv", "quantities.csv"):
+        report = member.run_json("stock", "import", str(path))
+        assert report["bad"] == 0
+        assert member.run_json("stock", "list")["total"] == report["articles"] > 0
+
+
+def test_invalid_currency_is_rejected(member: NodeCli) -> None:
+    assert "'EURO' is not a currency code such as EUR" in member.run_failing(
+        *("stock", "import", member.write_file("sku,title,price\nA1,Bread,4.20\n"), "--currency", "euro")
+    )

@@ -1,0 +1,31 @@
+"""Tests for the invoice settings commands."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit.cli.runner import NodeCli
+
+
+@pytest.fixture
+def member(tmp_path: Path) -> NodeCli:
+    return NodeCli(tmp_path).init_node()
+
+
+def test_invoice_settings_are_updated_incrementally(member: NodeCli) -> None:
+    first = member.invoke("papers", "set", "--address", "Mill 1", "--city", "Berlin", "--country", "de")
+    assert "Most countries want this on an invoice too: tax number." in first.stderr
+    second = member.invoke("papers", "set", "--vat-id", "DE136695976", "--days", "0", "--automatic", "--prefix", "C-")
+    assert second.stderr == ""
+    output = member.invoke("papers", "show").stdout
+    for expected in ("name", "Mill", "Berlin", "DE136695976", "at once", "by itself when goods leave"):
+        assert expected in output
+    member.invoke("papers", "set", "--prefix", "", "--by-hand")
+    settings = member.run_json("papers", "show")
+    assert (settings["city"], settings["prefix"], settings["automatic"]) == ("Berlin", "", False)
+
+
+def test_iban_with_wrong_check_digits_is_rejected(member: NodeCli) -> None:
+    assert "a digit is wrong" in member.run_failing("papers", "set", "--iban", "DE89 3704 0044 0532 0130 01")

@@ -1,0 +1,36 @@
+"""Tests for `coopnode key show` and key recovery."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit.cli.runner import NodeCli
+
+
+@pytest.fixture
+def member(tmp_path: Path) -> NodeCli:
+    return NodeCli(tmp_path).init_node()
+
+
+def test_valid_key_needs_no_recovery(member: NodeCli) -> None:
+    status = member.run_json("key", "show")
+    assert (status["state"], status["line"], status["check"]) == ("holds", None, None)
+    assert "It holds" in member.invoke("key", "show").stdout
+
+
+def test_recovery_rejects_existing_member_and_bad_invitation(member: NodeCli, tmp_path: Path) -> None:
+    invitation = member.run_json("coop", "invite", COOPNODE_PORT="9")["invitation"]  # Nothing listens on this port.
+    assert "belongs to the co-op 'Valley' already" in member.run_failing("key", "regain", invitation, "Mill")
+    fresh = NodeCli(tmp_path / "fresh").init_node(coop=False)
+    assert "not a whole invitation" in fresh.run_failing("key", "regain", invitation[:-9], "Mill")
+    assert "No member's node could be reached" in fresh.run_failing("key", "regain", invitation, "Mill")
+    assert fresh.run_json("key", "show")["state"] == "holds"
+
+
+def test_invalid_key_claim_and_election_options_are_rejected(member: NodeCli) -> None:
+    assert "Copy it again" in member.run_failing("vote", "propose", "New key", "--rekey", "coopnode-key:abc")
+    assert "leave --option out" in member.run_failing(
+        "vote", "propose", "Board", "--elect", "board", "--candidate", "Mill", "--option", "Mill"
+    )

@@ -1,0 +1,152 @@
+"""Tests for the order and outbox commands."""
+
+from __future__ import annotations
+
+import csv
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.sales.orders import seller
+from tests.unit.cli.runner import NodeCli
+from tests.unit.sales import order_environment
+from tests.unit.sales.group_buy_environment import GroupBuyEnvironment
+from tests.unit.sales.order_environment import OrderEnvironment
+
+
+@pytest.fixture
+def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    market = order_environment.create_environment(tmp_path, auto_accept=False)
+    yield market
+    market.net.close()
+
+
+def open_offline_cli(market: OrderEnvironment | GroupBuyEnvironment, name: str) -> NodeCli:
+    """Stop a member's node and return a CLI runner for its data directory."""
+    market.net.stop(name)
+    member = NodeCli(market.net.path / name)
+    member.home = market.net.path / name
+    return member
+
+
+@pytest.fixture
+def assume_synced(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let a stopped node accept and number orders as if it had synced with its peers."""
+    monkeypatch.setattr(seller, "require_synced", lambda core: None)
+
+
+def test_accepting_orders_requires_a_running_node(market: OrderEnvironment) -> None:
+    """The data directory could be a stale copy."""
+    order = market.buy()
+    anna = open_offline_cli(market, "anna")
+    assert "start it with `coopnode run`" in anna.run_failing("order", "accept", order)
+
+
+@pytest.mark.usefixtures("assume_synced")
+def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
+    order = market.buy()
+    anna = open_offline_cli(market, "anna")
+    assert "Accept it" in anna.invoke("order", "list", "--waiting").stdout
+    output = anna.invoke("order", "accept", order[:6], "--line", "flour=2", "--line", "salt").stdout
+    number = anna.run_json("order", "show", order[:6])["number"]
+    assert (
+        output == f"Accepted as {number}: 2 × Flour 1 kg, 2 × Salt.\nOrder {number}: accepted. Next: pack and send.\n"
+    )
+    assert f"2 for {number}" in anna.invoke("order", "pick").stdout
+    assert anna.invoke("order", "send", number, "--line", "flour", "--carrier", "Post").exit_code == 0
+    assert anna.invoke("order", "ready", number, "--where", "Back door").exit_code == 0
+    assert anna.invoke("order", "paid", number, "--amount", "7,00").exit_code == 0
+    assert anna.invoke("order", "say", number, "Thank you!").exit_code == 0
+    details = anna.run_json("order", "show", number)
+    assert [line["packed"] for line in details["lines"]] == [2, 2]
+    assert (details["status"], details["paid"]["minor"], len(details["parcels"])) == ("sent", 700, 2)
+    text = anna.invoke("order", "show", number).stdout
+    assert "Parcel 1 is on its way: 2 × Flour 1 kg" in text
+    assert "Thank you!" in text
+    assert "On its way to bert since" in anna.invoke("letters").stdout
+    assert len(anna.run_json("letters")["letters"]) == 5
+    assert [relay["member_name"] for relay in anna.run_json("letters")["relays"]] == ["bert"]
+    assert anna.invoke("order", "complete", number).stdout == f"Order {number}: completed.\n"
+    assert "are gone" in anna.invoke("order", "erase", number).stdout
+    assert anna.run_json("order", "show", number)["person"] == {}
+
+
+def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment) -> None:
+    bert = open_offline_cli(market, "bert")
+    output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara", "--country", "ch").stdout
+    assert output.startswith("Asked anna.")
+    (order,) = bert.run_json("order", "list", "--bought", "--show", "offers")["orders"]
+    assert "Clara" not in str(order)
+    market.net.start("bert")
+    market.post.deliver_all()
+    bert = open_offline_cli(market, "bert")
+    assert "is not among the ways of delivery: parcel, pick-up" in bert.run_failing(
+        "order", "confirm", order["thread"], "--way", "drone"
+    )
+    assert bert.invoke("order", "confirm", order["thread"], "--reference", "B-7").exit_code == 0
+    assert bert.invoke("order", "pay", order["thread"], "--how", "cash").exit_code == 0
+    assert "cannot be said now" in bert.run_failing("order", "receive", order["thread"])
+    market.net.start("bert")
+    market.post.deliver_all()
+    market.send_event("anna", order["thread"], "accept")
+    market.send_event("anna", order["thread"], "parcel")
+    bert = open_offline_cli(market, "bert")
+    for args in (
+        ("receive",),
+        ("dispute", "It is open."),
+        ("return", "--line", "flour=1", "--why", "Open"),
+    ):
+        assert bert.invoke("order", args[0], "2027-00001", *args[1:]).exit_code == 0
+    details = bert.run_json("order", "show", "2027-00001")
+    assert (details["status"], details["lines"][0]["returning"], details["said_paid"]["minor"]) == ("received", 1, 600)
+    assert bert.invoke("order", "settle", "2027-00001").exit_code == 0
+    assert bert.run_json("order", "show", "2027-00001")["dispute"] == ""
+
+
+@pytest.mark.usefixtures("assume_synced")
+def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
+    order = market.buy()
+    market.send_event("anna", order, "accept")
+    anna = open_offline_cli(market, "anna")
+    assert anna.invoke("order", "invoice", "2027-00001", "--line", "flour").exit_code == 0
+    file = market.net.path / "invoice.xml"
+    assert anna.invoke("order", "document", "2027-00001", "invoice", "--file", str(file)).exit_code == 0
+    assert "<cbc:PayableAmount" in file.read_text("utf-8")
+    assert anna.invoke("order", "take-back", "2027-00001").exit_code == 1
+    assert anna.invoke("order", "cancel", "2027-00001", "--line", "flour=1").exit_code == 0
+    assert anna.invoke("order", "credit", "2027-00001").exit_code == 0
+    (invoice,) = anna.run_json("order", "show", "2027-00001")["bills"]
+    assert invoice["sum"]["total"]["minor"] == 750
+
+
+def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
+    market.send_event("anna", market.buy(("flour", 2), person={"name": "=1+1"}), "accept")
+    market.buy(("salt", 1))
+    anna = open_offline_cli(market, "anna")
+    file = market.net.path / "orders.csv"
+    assert anna.invoke("order", "export", str(file)).stdout.startswith("2 orders in ")
+    with file.open(encoding="utf-8-sig", newline="") as table:
+        rows = list(csv.DictReader(table))
+    assert {(row["sku"], row["packs"], row["amount"]) for row in rows} == {
+        *(("flour", "2", "5.00"), ("salt", "1", "1.00"), ("delivery", "1", "0.00"))
+    }
+    assert "'=1+1" in {row["buyer"] for row in rows}, "no spreadsheet runs what a buyer has typed"
+
+
+@pytest.mark.usefixtures("assume_synced")
+@pytest.mark.parametrize(
+    ("args", "message"),
+    [
+        (("show", "2027-99999"), "There is no order '2027-99999'"),
+        (("accept", "ORDER", "--line", "sugar"), "'sugar' is not in this order. It has: flour, salt."),
+        (("accept", "ORDER", "--line", "flour=9"), "This cannot be said now"),
+        (("complete", "ORDER"), "This cannot be said now"),
+        (("paid", "ORDER", "--amount", "much"), "much"),
+        (("buy", "nobody", "flour"), "Nobody is called 'nobody'"),
+    ],
+)
+def test_invalid_order_commands_are_reported(market: OrderEnvironment, args: tuple[str, ...], message: str) -> None:
+    order = market.buy()
+    anna = open_offline_cli(market, "anna")
+    assert message in anna.run_failing("order", *(order[:8] if word == "ORDER" else word for word in args))

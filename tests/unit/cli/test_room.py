@@ -1,0 +1,274 @@
+"""Tests for `coopnode room` over the life cycle of a goal room."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.cli.commands.room_output import format_day, format_progress, get_unique_prefix_length
+from coopnode.goal_rooms.actions import ROOM_ACTIONS
+from tests.unit.cli.runner import NodeCli
+from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
+
+GUIDE_PATH = Path(__file__).parents[3] / "docs" / "rooms.md"
+MEASURE = "Energy [kWh]: 5200 -> 2600 by 2027-12-31 (meter)"
+
+
+@pytest.fixture
+def house(tmp_path: Path) -> Iterator[RoomEnvironment]:
+    house = create_environment(tmp_path, "bakery", "solar", "solange")
+    yield house
+    house.net.close()
+
+
+def open_offline_cli(house: RoomEnvironment, name: str) -> NodeCli:
+    """Stop a member's node and return a CLI runner for its data directory."""
+    house.net.stop(name)
+    member = NodeCli(house.net.path / name)
+    member.home = house.net.path / name
+    return member
+
+
+@pytest.fixture
+def sole_member(tmp_path: Path) -> NodeCli:
+    """Return a member who is the only participant of a room with an agreed goal."""
+    member = NodeCli(tmp_path).init_node()
+    args = ("--goal", "Halve it", "--measure", MEASURE, "--budget", "12000 EUR", "--problem", "The oven")
+    assert "is open: Energy\nLet others in" in member.invoke("room", "open", "Energy", *args).stdout
+    return member
+
+
+def extract_key(output: str) -> str:
+    """Return the item key from a command's output."""
+    match = re.search(r" ([0-9a-f]{4,16}):", output)
+    assert match, output
+    return match[1]
+
+
+def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
+    room = house.open_room("bakery", "solar", goal=GOAL)
+    house.perform("solar", room, "agree")
+    house.perform("solar", room, "say", {"text": "Hello\nall"})
+    bakery = open_offline_cli(house, "bakery")
+    assert "1 room." in bakery.invoke("room", "list").stdout
+    assert bakery.run_json("room", "list")["rooms"][0]["news"] == ["said", "signed"]
+
+    def run_room_command(*args: str) -> str:
+        result = bakery.invoke("room", args[0], "energy", *args[1:])
+        assert result.exit_code == 0, result.stderr
+        return result.stdout
+
+    output = run_room_command("scenario", "Panels", "--row", "panels = 20 | 25 | 30", "--row", "a = panels*2")
+    assert re.search(r"panels +20 +25 +30\na +40 +50 +60 +panels\*2", output), "rows stay in their order"
+    assert "Chosen. Scenario" in run_room_command("choose", "panels", "--why", "cheap")
+    task = extract_key(run_room_command("task", "Mend the roof", "--who", "bakery", "--due", "2027-01-20"))
+    assert "Task " in run_room_command(
+        "task", "Mount", "--after", task, "--milestone", "--needs", "25 panels", "--needs", "cable"
+    )
+    output = run_room_command("promise", "Ready before Easter", "--who", "solar", "--due", "2027-03-20")
+    assert "Ready before Easter, solar, until 2027-03-20" in output
+    assert "25 % of the way to 2600" in run_room_command("reading", "4550")
+    assert "Hours " in run_room_command("hours", "1,5", "--who", "solar", "--text", "Meter")
+    assert "One is dark" in run_room_command("issue", "One is dark")
+    assert "One is dark" in run_room_command("issue", "--key", "one", "--answer", "A plug")
+    assert "Old oven" in run_room_command("offer", "Old oven", "--price", "free", "--goods", "A1")
+    assert run_room_command("say", "About the roof", "--about", task) == "Said in Energy.\n"
+
+    details = bakery.invoke("room", "show", "energy").stdout
+    for text in (
+        "Halve the energy bill",
+        "Signed by bakery, solar.",
+        "25 %",
+        "Panels (chosen: cheap)",
+        "open, waits for Mend the roof, milestone",
+        "not answered",
+        "solved",
+        "1.50",
+        f"bakery (about {task}): About the roof",
+        "solar: Hello\n      all",
+    ):
+        assert text in details
+    assert bakery.run_json("room", "list")["rooms"][0]["news"] == [], "what was seen is no news"
+    assert "last 1 of 2" in bakery.invoke("room", "show", "energy", "--talk", "1").stdout
+
+    assert "off the page" in bakery.invoke("room", "drop", "energy", "mount").stdout
+    assert "still count on you" in bakery.run_failing("room", "forget", "energy")
+    assert "Closed: Energy" in bakery.invoke("room", "close", "energy", "not-reached", "Too dark").stdout
+    assert "the buyer has closed this goal" in bakery.run_failing("room", "task", "energy", "One more")
+    assert "not reached. Too dark" in bakery.invoke("room", "show", "energy").stdout
+    assert bakery.invoke("room", "next", "energy", "Less waste").stdout == "It goes on: Less waste\n"
+    assert "Before: Energy, not reached" in bakery.invoke("room", "show", "less").stdout
+
+
+def test_seller_responds_to_pending_items(house: RoomEnvironment) -> None:
+    room = house.open_room("bakery", "solar", goal=GOAL)
+    house.perform("bakery", room, "promise", {"text": "Ready", "who": "solar"})
+    solar = open_offline_cli(house, "solar")
+    assert "your signature, your word on a promise" in solar.invoke("room", "list").stdout
+    assert "Waits for you: goal and measures" in solar.invoke("room", "show", "energy").stdout
+    assert "missing: solar" in solar.invoke("room", "show", "energy").stdout
+    assert "Say why not" in solar.run_failing("room", "take", "energy", "ready", "--no")
+    assert "You do not deliver it" in solar.invoke("room", "take", "energy", "ready", "--no", "--why", "Ill").stdout
+    assert "not taken on: Ill" in solar.invoke("room", "show", "energy").stdout
+    assert "You have said no" in solar.invoke("room", "decline", "energy", "Too late in the year").stdout
+    assert "too: bakery" in solar.invoke("room", "propose", "energy", "Halve it", "--budget", "9000 EUR").stdout
+    assert "proposed already" in solar.run_failing("room", "propose", "energy")
+    assert "only the buyer can invite" in solar.run_failing("room", "invite", "energy", "solange")
+    assert "You have left Energy" in solar.invoke("room", "leave", "energy", "--why", "Ill").stdout
+    assert "not in this room any more" in solar.run_failing("room", "say", "energy", "One more word")
+    assert "You are not in this room any more" in solar.invoke("room", "show", "energy").stdout
+    assert solar.invoke("room", "forget", "energy").exit_code == 0
+    assert "0 rooms." in solar.invoke("room", "list").stdout
+
+
+def test_buyer_adds_and_removes_participants(house: RoomEnvironment) -> None:
+    house.open_room("bakery")
+    bakery = open_offline_cli(house, "bakery")
+    assert "sol" in bakery.run_failing("room", "invite", "energy", "sol")
+    args = ("solange", "--role", "expert", "--without-talk")
+    assert bakery.invoke("room", "invite", "energy", *args).stdout == "In Energy now: bakery, solange.\n"
+    assert "Name either" in bakery.run_failing("room", "invite", "energy")
+    result = bakery.invoke("room", "invite", "energy", "--guest", "Solveig Lind", "--role", "partner")
+    first = result.stdout.splitlines()[-1]
+    assert "/room/" in first
+    assert "public_url" in result.stderr
+    assert bakery.run_json("room", "link", "energy", "Solveig Lind")["link"] not in first
+    assert "/room/" in bakery.invoke("room", "link", "energy", "Solveig Lind").stdout
+    assert "has no guest" in bakery.run_failing("room", "link", "energy", "solange")
+    assert "Several people" in bakery.run_failing("room", "task", "energy", "Measure", "--who", "sol")
+    assert "guest of bakery" in bakery.invoke("room", "show", "energy").stdout
+    assert bakery.invoke("room", "remove", "energy", "solv").stdout == "In Energy now: bakery, solange.\n"
+    assert "Nobody in this room is called 'solv'" in bakery.run_failing("room", "remove", "energy", "solv")
+    assert "You are the buyer" in bakery.run_failing("room", "leave", "energy")
+
+
+@pytest.mark.parametrize(
+    ("args", "message"),
+    [
+        (("say", "energy", " "), "Write what you want to say"),
+        (("say", "nowhere", "Hello"), "There is no room 'nowhere'"),
+        (("open", " "), "Say in a few words"),
+        (("open", "More", "--invite", "nobody"), "nobody"),
+        (("open", "More", "--budget", "12 EUR"), "Say what shall be reached"),
+        (("propose", "energy"), "agreed on already"),
+        (("propose", "energy", "--budget", "12"), "with its currency"),
+        (("propose", "energy", "--budget", "-12 EUR"), "is negative"),
+        (("propose", "energy", "--measure", "less"), "Write a measure like this"),
+        (("propose", "energy", "--measure", "A: 1 -> 2 by 2027-13-01"), "Write the day like"),
+        (("agree", "energy"), "No proposal waits"),
+        (("decline", "energy", "No"), "No proposal waits"),
+        (("task", "energy"), "Say what is to be done"),
+        (("task", "energy", "Roof", "--who", "nobody"), "Nobody in this room is called 'nobody'"),
+        (("task", "energy", "Roof", "--due", "soon"), "Write the day like"),
+        (("task", "energy", "Roof", "--due", "1900-01-01"), "too long ago"),
+        (("task", "energy", "--key", "ffff"), "There is no task 'ffff'"),
+        (("reading", "energy", "much"), "is not a number"),
+        (("reading", "energy", "12", "--measure", "water"), "Say which measure: Energy"),
+        (("hours", "energy", "0"), "how many hours"),
+        (("hours", "energy", "1000"), "how many hours"),
+        (("scenario", "energy", "--row", "a = 1"), "Give the scenario a name"),
+        (("scenario", "energy", "A", "--row", "a"), "is no line of a table"),
+        (("scenario", "energy", "A", "--row", "a = 1", "--row", "a = 2"), "stands in the table twice"),
+        (("choose", "energy", "A"), "There is no scenario 'A'"),
+        (("drop", "energy", "x"), "There is nothing 'x'"),
+        (("close", "energy", "reached", ""), "Say in a word why"),
+        (("next", "energy", "More"), "the goal before has not ended"),
+    ],
+)
+def test_invalid_room_commands_fail_without_changes(sole_member: NodeCli, args: tuple[str, ...], message: str) -> None:
+    before = sole_member.run_json("room", "show", "energy")
+    assert message in sole_member.run_failing("room", *args)
+    assert sole_member.run_json("room", "show", "energy") == before
+    assert len(sole_member.run_json("room", "list")["rooms"]) == 1
+
+
+def test_scenario_reports_evaluation_and_input_errors(sole_member: NodeCli) -> None:
+    table = sole_member.write_file("cost = 8000\nsaved = 0\nyears = cost / saved\n", "table.txt")
+    output = sole_member.invoke("room", "scenario", "energy", "Panels", "--table", table).stdout
+    assert "It divides by zero." in output
+    assert sole_member.invoke("room", "scenario", "energy", "--key", "panels", "--row", "saved = 800").exit_code == 0
+    rows = sole_member.run_json("room", "show", "energy")["scenarios"][0]["rows"]
+    assert [(entry["name"], entry["likely"]) for entry in rows] == [("cost", "8000"), ("saved", "800"), ("years", "10")]
+    assert "Nothing has changed" in sole_member.run_failing(
+        "room", "scenario", "energy", "--key", "panels", "--row", "saved = 800"
+    )
+    assert sole_member.invoke("room", "scenario", "energy", "--key", "panels", "--row", "years =").exit_code == 0
+    args = ("scenario", "energy", "Heat", "--table", "-")
+    assert sole_member.invoke("room", *args, stdin="cost = 1 / 0").exit_code == 0
+    assert re.search(r"cost +8000 +\?\nsaved +800\n", sole_member.invoke("room", "show", "energy").stdout)
+    (sole_member.work_dir / "picture").write_bytes(b"\xff\xfe\x00\x01")
+    assert "is no text" in sole_member.run_failing(
+        "room", "scenario", "energy", "B", "--table", str(sole_member.work_dir / "picture")
+    )
+    rows = sole_member.write_file("\n".join(f"r{number} = 1" for number in range(61)))
+    assert "at most 60 rows" in sole_member.run_failing("room", "scenario", "energy", "B", "--table", rows)
+    assert "too long" in sole_member.run_failing(
+        "room", "scenario", "energy", "B", "--table", sole_member.write_file("a" * 100_001)
+    )
+
+
+def test_exact_title_wins_over_prefix_match(sole_member: NodeCli) -> None:
+    assert sole_member.invoke("room", "open", "Energy for all").exit_code == 0
+    assert sole_member.run_json("room", "show", "energy")["title"] == "Energy"
+    assert "Several rooms begin with 'ener'" in sole_member.run_failing("room", "show", "ener")
+
+
+def test_proposal_keeps_omitted_fields(sole_member: NodeCli) -> None:
+    assert (
+        "All have signed" in sole_member.invoke("room", "propose", "energy", "--problem", "", "--why", "Solved").stdout
+    )
+    terms = sole_member.run_json("room", "show", "energy")["terms"]
+    assert (terms["goal"], terms["problem"], terms["budget"]["text"]) == ("Halve it", "", "12000.00 EUR")
+    assert [entry["name"] for entry in terms["measures"]] == ["Energy"]
+
+
+def test_next_goal_discards_earlier_proposals(house: RoomEnvironment) -> None:
+    room = house.open_room("bakery", "solar", goal=GOAL)
+    house.perform("bakery", room, "close", {"result": "not reached", "why": "Nobody answers"})
+    house.perform("bakery", room, "next", {"title": "Less waste"})
+    assert house.view_room("solar", room)["proposals"] == []
+    house.perform("bakery", room, "propose", {"goal": "Half the waste"})
+    assert [entry["goal"] for entry in house.view_room("solar", room)["proposals"]] == ["Half the waste"]
+    assert house.view_room("solar", room)["proposals"][0]["problem"] == ""
+
+
+def test_reading_can_be_negative(sole_member: NodeCli) -> None:
+    assert "Energy: -18 kWh" in sole_member.invoke("room", "reading", "energy", "-18").stdout
+    assert sole_member.run_json("room", "show", "energy")["measures"][0]["now"] == "-18"
+
+
+def test_conflicting_edits_are_shown(house: RoomEnvironment) -> None:
+    room = house.open_room("bakery", "solar")
+    key = house.perform("bakery", room, "task", {"title": "Roof", "due": "2027-01-20"})["key"]
+    house.net.offline.add("solar")
+    house.perform("bakery", room, "task", {"key": key, "due": "2027-01-25"})
+    house.net.offline.clear()
+    house.net.offline.add("bakery")
+    house.perform("solar", room, "task", {"key": key, "due": "2027-01-28"})
+    house.net.offline.clear()
+    house.net.clock.tick(60)
+    house.post.deliver_all()
+    details = open_offline_cli(house, "bakery").invoke("room", "show", "energy").stdout
+    assert "== Written at the same time" in details
+    assert re.search(r"\(Roof\): (bakery|solar) wrote '2027-01-2[58]' for 'until'", details)
+
+
+def test_keys_use_shortest_unique_prefix() -> None:
+    assert get_unique_prefix_length([]) == 4
+    assert get_unique_prefix_length(["aaaa11", "aaaa12", "bbbb11"]) == 6
+
+
+def test_progress_and_date_formatting_handle_edge_cases() -> None:
+    same: dict[str, Any] = {"from": "5", "to": "5", "now": "7"}
+    assert format_progress(same) == ""
+    assert format_progress({"from": "10", "to": "0", "now": "12"}) == "-20 %"
+    assert format_day(2**53) == "far away"
+
+
+def test_guide_documents_every_action() -> None:
+    table = GUIDE_PATH.read_text("utf-8").partition("## All that can be done in a room")[2]
+    assert set(ROOM_ACTIONS) <= set(re.findall(r"^\| `(\w+)` \|", table, re.M))

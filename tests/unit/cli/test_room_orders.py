@@ -1,0 +1,63 @@
+"""Tests for `coopnode room order`, `needs`, `export` and `dates`."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner, Result
+
+from coopnode.cli.commands.room import room
+from coopnode.cli.context import CliContext
+from coopnode.common.data_dir import DataDirectory
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from tests.unit.goal_rooms.room_environment import create_environment
+
+ACCESS_TOKEN = "L" * 28
+
+
+@pytest.fixture
+def data_dir(tmp_path: Path) -> DataDirectory:
+    """Return the data directory of a stopped node that has a room and an order."""
+    house = create_environment(tmp_path, "bakery", "solar")
+    listing = {"title": "Panel", "price_minor": 200, "currency": "EUR"}
+    house.net.run_operation(
+        "solar", inventory_operations.add_listing, sku="panel", listing=listing, quantity_milli=50_000
+    )
+    room_id = house.open_room("bakery", "solar")
+    house.perform("bakery", room_id, "task", {"title": "Mount", "needs": "2 panels\n20 screws"})
+    shares = [SellerOrderDraft(house.net["solar"].member_id, (("panel", 1),), None)]
+    house.post.execute("bakery", checkout.check_out, link=ACCESS_TOKEN, shares=shares, person={}, where={}, seat=0)
+    directory = house.net["bakery"].context.data_dir
+    assert house.net.run_operation("bakery", room_operations.list_rooms)["rooms"]
+    house.net.close()
+    return directory
+
+
+def invoke_room(data_dir: DataDirectory, *args: str) -> Result:
+    result = CliRunner().invoke(room, list(args), obj=CliContext(data_dir), catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    return result
+
+
+def test_room_provides_lists_orders_exports_and_calendar(data_dir: DataDirectory, tmp_path: Path) -> None:
+    assert invoke_room(data_dir, "needs", "energy").stdout == "2 panels\n20 screws\n"
+    assert json.loads(invoke_room(data_dir, "needs", "energy", "--json").stdout)["path"].startswith("/list#")
+    assert "solar" in invoke_room(data_dir, "order", "energy", ACCESS_TOKEN, "--task", "Mount").stdout
+    assert "Nothing is needed" in invoke_room(data_dir, "needs", "energy").stderr
+
+    assert invoke_room(data_dir, "export", "energy").stdout.startswith("# Energy\n")
+    assert json.loads(invoke_room(data_dir, "export", "energy", "--format", "json").stdout)["history"]
+    invoke_room(data_dir, "export", "energy", str(tmp_path / "room.md"))
+    invoke_room(data_dir, "export", "energy", str(tmp_path / "room.json"), "--format", "json")
+    assert "## History" in (tmp_path / "room.md").read_text("utf-8")
+    assert json.loads((tmp_path / "room.json").read_text("utf-8"))["whole"]["title"] == "Energy"
+
+    address = invoke_room(data_dir, "dates").stdout
+    assert "/dates/" in address
+    assert invoke_room(data_dir, "dates").stdout == address
+    assert json.loads(invoke_room(data_dir, "dates", "--renew", "--json").stdout)["url"] != address.strip()

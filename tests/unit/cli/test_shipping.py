@@ -1,0 +1,69 @@
+"""Tests for shipping methods (`coopnode delivery`) and opening hours (`coopnode profile`)."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit.cli.runner import NodeCli
+
+
+@pytest.fixture
+def member(tmp_path: Path) -> NodeCli:
+    return NodeCli(tmp_path).init_node()
+
+
+def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None:
+    assert "You send nothing so far" in member.invoke("delivery", "list").stdout
+    terms = (
+        "--fee",
+        "5,90",
+        "--free-from",
+        "60",
+        "--minimum",
+        "15",
+        "--within",
+        "8.5",
+        "--country",
+        "de",
+        "--days",
+        "1-3",
+    )
+    assert member.invoke("delivery", "set", "Cargo  bike", *terms).exit_code == 0
+    assert member.invoke("delivery", "set", "parcel", "--fee", "0", "--currency", "CHF", "--days", "2").exit_code == 0
+    (bike, parcel) = member.run_json("delivery", "list")["ways"]
+    assert bike == {
+        "name": "Cargo bike",
+        "fee_minor": 590,
+        "fee": "5.90 EUR",
+        "free_from": "60.00 EUR",
+        "minimum": "15.00 EUR",
+        "currency": "EUR",
+        "within_m": 8_500,
+        "countries": ["DE"],
+        "days": [1, 3],
+    }
+    assert (parcel["fee"], parcel["days"]) == ("0.00 CHF", [2, 2])
+    assert "8.5 km around DE" in member.invoke("delivery", "list").stdout
+    assert member.invoke("delivery", "set", "cargo bike", "--fee", "4").exit_code == 0
+    assert [method["fee"] for method in member.run_json("delivery", "list")["ways"]] == ["4.00 EUR", "0.00 CHF"]
+    assert member.invoke("delivery", "remove", "Parcel").exit_code == 0
+    assert "no way of delivery called 'Parcel'" in member.run_failing("delivery", "remove", "Parcel")
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (("--fee", "dear"), "dear"),
+        (("--fee", "3", "--days", "soon"), "write 2, or 1-3"),
+        (("--fee", "3", "--country", "Germany"), "countries"),
+    ],
+)
+def test_invalid_shipping_terms_are_rejected(member: NodeCli, options: tuple[str, ...], message: str) -> None:
+    assert message in member.run_failing("delivery", "set", "parcel", *options)
+
+
+def test_opening_hours_are_validated(member: NodeCli) -> None:
+    assert member.invoke("profile", "set", "--opening-hours", "Mon-Fri 8-18").exit_code == 0
+    assert "like this: Mo-Fr" in member.run_failing("profile", "set", "--opening-hours", "whenever")

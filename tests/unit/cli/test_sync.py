@@ -1,0 +1,125 @@
+"""Tests for `coopnode sync` and the sync progress in `coopnode status`."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.cli import output
+from coopnode.cli.commands import sync
+from tests.unit.cli.runner import VALID_CSV, NodeCli, wait_until
+
+
+def make_progress_row(**changes: Any) -> dict[str, Any]:
+    counts = {"member": "ab" * 20, "name": "Mill", "stream": 0, "records": 40_000, "done": 12_000, "missing": 28_000}
+    rates = {"bytes_in": 1_234_567, "peers": 2, "rate": 7_000, "remaining_s": 4, "under_way": True}
+    return {**counts, **rates, **changes}
+
+
+TOTALS = {"streams": 2, "under_way": 1, "records": 40_400, "missing": 28_400, "bytes_in": 1_234_567, "rate": 7_000}
+
+
+def test_status_shows_progress_per_catalog_and_in_total(capsys: pytest.CaptureFixture[str]) -> None:
+    waiting = make_progress_row(
+        name="Dairy", records=400, done=0, missing=400, under_way=False, rate=0, remaining_s=None
+    )
+    output.print_sync_status({"fetching": [make_progress_row(), waiting], "totals": {**TOTALS, "remaining_s": 5}})
+    assert capsys.readouterr().out.splitlines() == [
+        "Fetching Mill (abababababab): 12,000 of 40,000 records, 1.2 MB from 2 peers, 7,000 records/s, 4 s left.",
+        "Waiting to fetch Dairy (abababababab): 400 records missing.",
+        "All 2 catalogues: 12,000 of 40,400 records, 1.2 MB, 7,000 records/s, 5 s left.",
+    ]
+
+
+def test_long_catalog_list_is_truncated(capsys: pytest.CaptureFixture[str]) -> None:
+    output.print_sync_status({"fetching": [make_progress_row()] * 25, "totals": {**TOTALS, "remaining_s": None}})
+    lines = capsys.readouterr().out.splitlines()
+    assert len(lines) == output.MAX_SYNC_LINES + 2
+    assert lines[-2] == "And 15 more catalogues."
+
+
+def test_author_fault_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
+    output.print_faults(
+        {"faults": [{"member": "ab" * 20, "name": "Mill\x1b", "why": "the head says 3, the state has 2"}]}
+    )
+    assert capsys.readouterr().out == (
+        "Mill\ufffd (abababababab) has signed what contradicts itself: the head says 3, the state has 2. "
+        "Its records are shown all the same; only that member can mend it, by publishing again.\n"
+    )
+
+
+@pytest.mark.parametrize(
+    ("count", "text"), [(0, "0 B"), (999, "999 B"), (1_000, "1.0 kB"), (2_500_000, "2.5 MB"), (7 * 10**9, "7.0 GB")]
+)
+def test_size_formatting(count: int, text: str) -> None:
+    assert output.format_size(count) == text
+
+
+def test_piped_progress_is_throttled(capsys: pytest.CaptureFixture[str]) -> None:
+    with output.monitor_progress("Fetching") as progress:
+        for done in range(100):
+            progress.update(done, 100, f"{done} of 100")
+    printed = capsys.readouterr()
+    assert printed.out == ""
+    assert printed.err == "0 of 100\n"
+
+
+def test_terminal_progress_draws_a_bar(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    with output.monitor_progress("Fetching") as progress:
+        progress.update(0, 0, "1 of 2 nodes [have] told")
+        progress.update(30, 100, "30 of 100 records")
+    assert capsys.readouterr().out == ""
+
+
+def make_sync_status(**changes: Any) -> dict[str, Any]:
+    counts = {"asked": 2, "answered": 2, "failed": 0, "records_in": 0, "bytes_in": 0, "lacking": []}
+    return {**counts, "fetching": [], "totals": {"missing": 0}, "heard_out": True, "in_step": False, **changes}
+
+
+@pytest.mark.parametrize(
+    ("changes", "part"),
+    [
+        ({"asked": 0}, "No other member's node is linked"),
+        ({"answered": 0, "failed": 2}, "No linked node has told what it knows"),
+        ({"lacking": ["Mill", "Dairy"]}, "these members' catalogues: Mill, Dairy. Try"),
+        ({"lacking": [f"m{number}" for number in range(9)]}, "m4, ...."),
+        (
+            {"fetching": [make_progress_row()], "totals": {"missing": 28_000}},
+            "28,000 records of 1 catalogue are missing",
+        ),
+        ({"heard_out": False, "answered": 1}, "1 of 2 nodes have not answered"),
+    ],
+)
+def test_incomplete_sync_reports_the_reason(changes: dict[str, Any], part: str) -> None:
+    assert part in sync._describe_failure(make_sync_status(**changes), 30)
+
+
+def test_sync_requires_a_running_node(tmp_path: Path) -> None:
+    assert "No node is running" in NodeCli(tmp_path).init_node().run_failing("sync")
+
+
+@pytest.mark.e2e
+def test_sync_catches_up_and_reports_it(tmp_path: Path) -> None:
+    mill, dairy = NodeCli(tmp_path / "mill").init_node(), NodeCli(tmp_path / "dairy").init_node(coop=False)
+    with mill.run_node():
+        assert "alone in its co-op" in mill.invoke("sync").stdout
+        assert mill.run_json("sync")["in_step"] is True
+        invitation = mill.run_json("coop", "invite")["invitation"]
+        assert dairy.invoke("coop", "join", invitation).exit_code == 0
+        with dairy.run_node():
+            wait_until(lambda: dairy.run_json("status")["is_member"] and dairy.run_json("status")["peers"] == 1)
+            assert mill.invoke("stock", "import", mill.write_file(VALID_CSV)).exit_code == 0
+            report = dairy.run_json("sync", "--wait", "30")
+            assert (report["in_step"], report["answered"], report["why"]) == (True, 1, None)
+            assert "In step with 1 node" in dairy.invoke("sync").stdout
+            assert mill.run_json("stop") == {"stopped": True}
+            wait_until(lambda: dairy.run_json("status")["peers"] == 0)
+            result = dairy.invoke("sync", "--wait", "0.1", "--json")
+            assert result.exit_code == 1
+            assert "No other member's node is linked" in json.loads(result.stdout)["why"]
+            assert "No other member's node is linked" in dairy.run_failing("sync", "--wait", "0.1")

@@ -1,0 +1,82 @@
+"""Tests that a node re-signs its own pending statements after a key rotation, but not a thief's."""
+
+from __future__ import annotations
+
+import pytest
+
+from coopnode.governance import operations as governance_operations
+from coopnode.governance.members import keys
+from coopnode.governance.members import operations as member_operations
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, INVITATION, PROPOSAL, SECOND
+from coopnode.protocol.limits import EPOCHS_PER_KEY
+from coopnode.protocol.p2p.items import ItemKind
+from tests.support.members import InMemoryCoop, set_initial_policy, sign_statement
+from tests.support.voting import (
+    advance_time,
+    assert_quiescent,
+    cast_ballots,
+    get_coop_state,
+    get_vote_counts,
+    open_poll,
+    sync_all,
+)
+
+FIVE = ("anna", "bert", "cora", "dora", "emil")
+
+
+def get_pending_kinds(net: InMemoryCoop, name: str, by: str) -> list[str]:
+    """Return the kinds of the statements by member `by` that node `name` stores."""
+    items = net[name].context.database.read(
+        lambda tables: tables.gossip_items.list_by_kind(ItemKind.STATEMENT, net[by].member_id)
+    )
+    return sorted(statements.decode_statement(item.data).kind for item in items)
+
+
+def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_initial_policy(monkeypatch, {"seconders": 2, "criterion_local": "Is it near?"})
+    net.create_coop(*FIVE)
+    text = net.create_invitation("bert")
+    other = net.run_operation("cora", governance_operations.create_proposal, title="A stall at the fair?")["id"]
+    net.run_operation("bert", governance_operations.second_proposal, proposal=other)
+    net.run_operation("bert", governance_operations.create_proposal, title="Open on Mondays?")
+    net.offline = set(FIVE)  # keep it out of any block
+    net.run_operation(
+        "bert", member_operations.attest_member, member=net["cora"].member_id.hex(), criterion="local", until_ms=2**50
+    )
+    net.offline = set()
+    net.run_operation("bert", keys.rotate_keys)
+    advance_time(net, 3)
+    sync_all(net)
+    assert get_coop_state(net).members[net["bert"].member_id].epoch == EPOCHS_PER_KEY
+    assert get_pending_kinds(net, "emil", "bert") == sorted([INVITATION, PROPOSAL, SECOND])
+    assert get_coop_state(net).attested, "a page has it, signed with the new key"
+    assert [
+        proposal["title"] for proposal in net.run_operation("dora", governance_operations.list_proposals)["proposals"]
+    ].count("Open on Mondays?") == 1
+    net.run_operation("dora", governance_operations.second_proposal, proposal=other)
+    advance_time(net, 3)
+    assert net.run_operation("dora", governance_operations.show_proposal, proposal=other)["state"] != "proposed", (
+        "both seconds count"
+    )
+    net.create_member("fred")
+    net.join("fred", text)
+    sync_all(net)
+    assert net["fred"].context.is_member, "the invitation that was handed out before still holds"
+    advance_time(net, 9)
+    assert_quiescent(net)
+
+
+def test_own_ballot_is_resubmitted_but_thiefs_is_not(net: InMemoryCoop) -> None:
+    net.create_coop(*FIVE)
+    own_poll, other = open_poll(net, window_ms=60_000), open_poll(net, window_ms=60_000)
+    cast_ballots(net, own_poll, bert="no")
+    stolen_ballot = sign_statement(net["bert"], BALLOT, revision=2**60, proposal=bytes.fromhex(other), choice="yes")
+    net.submit_items("cora", None, ItemKind.STATEMENT, stolen_ballot)
+    assert (get_vote_counts(net, own_poll), get_vote_counts(net, other)) == ((0, 1, 0), (1, 0, 0))
+    net.run_operation("bert", keys.rotate_keys)
+    advance_time(net, 2)
+    assert (get_vote_counts(net, own_poll), get_vote_counts(net, other)) == ((0, 1, 0), (0, 0, 0))
+    advance_time(net, 130)
+    assert_quiescent(net)
+    assert ATTESTATION not in get_pending_kinds(net, "anna", "bert")

@@ -1,0 +1,146 @@
+"""Property test: all participants of a room converge despite node and network faults."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import pytest
+from hypothesis import Phase, given, settings
+from hypothesis import strategies as st
+
+from coopnode.common.errors import NodeError
+from coopnode.goal_rooms import handlers as room_handlers
+from coopnode.goal_rooms import operations as room_operations
+from tests.support.members import HYPOTHESIS_SETTINGS
+from tests.unit.goal_rooms.room_environment import RoomEnvironment
+
+NAMES = ("bakery", "solar", "heat", "expert")
+MEMBERS = st.sampled_from(NAMES)
+STEPS = st.lists(
+    st.one_of(
+        st.tuples(st.just("write"), MEMBERS, st.sampled_from(["say", "task", "state", "propose"])),
+        st.tuples(st.just("write"), MEMBERS, st.sampled_from(["say", "task", "state", "propose"])),
+        st.tuples(st.just("away"), MEMBERS, st.none()),
+        st.tuples(st.just("back"), MEMBERS, st.none()),
+        st.tuples(st.just("deaf"), MEMBERS, MEMBERS),
+        st.tuples(st.just("double"), MEMBERS, st.integers(0, 1_000)),
+        st.tuples(st.just("invite"), MEMBERS, st.booleans()),
+        st.tuples(st.just("remove"), MEMBERS, st.none()),
+        st.tuples(st.just("leave"), MEMBERS, st.none()),
+        st.tuples(st.just("save"), MEMBERS, st.none()),
+        st.tuples(st.just("restore"), MEMBERS, st.none()),
+    ),
+    min_size=5,
+    max_size=25,
+)
+
+
+class ChaosScenario:
+    """Applies random actions and faults to one room."""
+
+    def __init__(self, house: RoomEnvironment) -> None:
+        self.environment = house
+        self.room = house.open_room("bakery", "solar", "heat")
+        self.blocked_links: set[tuple[str, str]] = set()
+        self.saved: set[str] = set()
+        self.count = 0
+        house.post.is_lost = lambda source, target: (source, target) in self.blocked_links
+
+    def apply_step(self, kind: str, member: str, argument: Any) -> None:
+        """Apply one step, if it is currently possible."""
+        house, post, self.count = self.environment, self.environment.post, self.count + 1
+        house.net.clock.tick(0.2)
+        try:
+            match kind:  # Steps that are not applicable are skipped.
+                case "write":
+                    self.write(member, argument)
+                case "away":
+                    house.net.offline.add(member)
+                case "back":
+                    house.net.offline.discard(member)
+                    house.net.connect(member)
+                case "deaf":
+                    self.blocked_links ^= {(member, argument)}
+                case "double":
+                    _, recipient, data = post.sent[argument % len(post.sent)]
+                    if recipient not in house.net.offline:
+                        post.receive(recipient, [data])
+                case "invite":
+                    post.execute(
+                        "bakery",
+                        room_operations.invite_participant,
+                        room=self.room,
+                        member=member,
+                        role="seller",
+                        without_talk=argument,
+                    )
+                case "remove":
+                    house.perform("bakery", self.room, "remove", {"who": member, "why": "enough"})
+                case "save" if member not in self.saved:
+                    self.saved.add(member)
+                    house.net.back_up(member, f"backup of {member}")
+                    house.net.start(member)
+                    house.net.connect(member)
+                case "restore" if member in self.saved:
+                    house.post.run_maintenance()  # Peers must know the latest sequence number to detect the rollback.
+                    house.net.connect(member)
+                    house.net.stop(member)
+                    house.net.restore(member, f"backup of {member}")
+                    house.net.start(member)
+                    house.net.connect(member)
+                case "leave":
+                    house.perform(member, self.room, "leave", {"why": "done"})
+        except NodeError:
+            return  # The member is not in the room, or is in it already.
+        post.deliver_all()
+
+    def write(self, member: str, argument: str) -> None:
+        """Write to the room. An offline member's entry stays in its outbox."""
+        fields = {
+            "say": {"text": f"Word {self.count}"},
+            "task": {"title": f"Task {self.count}", "who": member},
+            "state": {"key": "Task", "title": f"Called {self.count}"},
+            "propose": {"goal": f"Goal {self.count}", "measures": "Energy: 10 -> 5"},
+        }[argument]
+        self.environment.perform(member, self.room, "task" if argument == "state" else argument, fields)
+
+
+def assert_same_view(house: RoomEnvironment, room: str, names: Sequence[str], ignored: Sequence[str] = ()) -> None:
+    """Assert that all members see the same room, except for chat withheld from later joiners."""
+    first = house.get_buyer_view("bakery", room)
+    for name in names:
+        view = house.get_buyer_view(name, room)
+        assert [message for message in first["talk"] if message in view["talk"]] == view["talk"], name
+        differing = {field for field in first if field not in ("talk", *ignored) and view[field] != first[field]}
+        assert not differing, (name, {field: (view[field], first[field]) for field in differing})
+
+
+@settings(HYPOTHESIS_SETTINGS, max_examples=12, phases=[Phase.generate])
+@given(steps=STEPS)
+def test_all_participants_converge(
+    create_room_env: Callable[[], RoomEnvironment], monkeypatch: pytest.MonkeyPatch, steps: list[tuple[str, str, Any]]
+) -> None:
+    monkeypatch.setattr(room_handlers, "MAX_BATCH_ENTRIES", 3)  # Split related entries across several messages.
+    house = create_room_env()
+    try:
+        scenario = ChaosScenario(house)
+        for step in steps:
+            scenario.apply_step(*step)
+        house.converge()
+        participants = [
+            participant["name"]
+            for participant in house.view_room("bakery", scenario.room)["people"]
+            if participant["is_in"]
+        ]
+        assert_same_view(house, scenario.room, participants, ignored=("refused",))
+        for name in (
+            participants
+        ):  # Entries that a removed member sent to only some peers spread with those peers' next entries.
+            house.perform(name, scenario.room, "say", {"text": "That was all"})
+        house.converge(11)
+        assert_same_view(house, scenario.room, participants)
+        assert len({frozenset(house.get_entry_ids(name, scenario.room)) for name in participants}) == 1
+        assert [house.count_undelivered(name) for name in NAMES] == [0] * len(NAMES), "nothing is on its way for ever"
+    finally:
+        house.net.close()

@@ -1,0 +1,62 @@
+"""Check that key rotations reach rooms, so that backdated entries signed with a stolen key are rejected."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.goal_rooms import key_rotation
+from coopnode.goal_rooms import service as room_service
+from coopnode.governance.members import keys
+from tests.support.voting import advance_time
+from tests.unit.goal_rooms.room_environment import RoomEnvironment
+from tests.unit.goal_rooms.test_handlers import get_chat, get_tips, send_entries, sign_raw_entry
+
+
+def get_announced_epochs(house: RoomEnvironment, name: str, room: str, member: str) -> Any:
+    """Return the key rotations that a member has announced in a room, as seen by the named node."""
+    loaded_room, _ = house.net[name].context.database.read(room_service.load_room, bytes.fromhex(room))
+    assert loaded_room is not None
+    return list(loaded_room.room.key_rotations.get(house.net[member].member_id, ()))
+
+
+def test_entry_signed_with_rotated_key_is_rejected(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar")
+    room_env.net.clock.tick(61)
+    stolen = sign_raw_entry(room_env, "solar", room, "Pay to this account", get_tips(room_env, "solar", room))
+    room_env.perform("solar", room, "say", {"text": "I wrote this myself"})
+    room_env.converge()
+    assert get_announced_epochs(room_env, "bakery", room, "solar") == [], "nothing has changed"
+    room_env.net.run_operation("solar", keys.rotate_keys)
+    advance_time(room_env.net)
+    room_env.converge()
+    assert get_announced_epochs(room_env, "bakery", room, "solar") == [1]
+    send_entries(room_env, "solar", "bakery", room, stolen)
+    assert get_chat(room_env, "bakery", room) == ["I wrote this myself"]
+    assert "has replaced" in room_env.view_room("bakery", room)["refused"][0]["why"]
+    room_env.perform("solar", room, "say", {"text": "I am still here"})
+    room_env.converge()
+    assert get_chat(room_env, "bakery", room)[-1] == "I am still here"
+    assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1, "it is said once"
+
+
+def test_rotation_announcement_is_delayed_in_a_new_room(
+    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """After data loss, the node's own entries come back from peers and would be invalid if they arrived after the
+    announcement.
+    """
+    room_env.net.run_operation("solar", keys.rotate_keys)
+    advance_time(room_env.net)
+    room = room_env.open_room("bakery", "solar")
+    room_env.converge(11)
+    assert get_announced_epochs(room_env, "bakery", room, "solar") == []
+    room_env.converge(66)
+    assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1
+    monkeypatch.setattr(key_rotation, "_checked_rooms", {})
+    monkeypatch.setattr(room_service, "MAX_MEMBER_ENTRIES", 0)
+    room_env.net.run_operation("solar", keys.rotate_keys)
+    advance_time(room_env.net)
+    room_env.converge()
+    assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1, "it has no room to say so, and goes on"

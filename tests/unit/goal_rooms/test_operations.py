@@ -1,0 +1,184 @@
+"""Tests for goal room actions over the life cycle of a room."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from typing import Any
+
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms import scenarios
+from coopnode.goal_rooms import views as room_views
+from coopnode.goal_rooms.service import DecodedRoomEntry
+from coopnode.protocol.goal_rooms import entry
+from coopnode.protocol.messaging import messages
+from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment
+from tests.unit.goal_rooms.test_handlers import get_tips, send_entries
+
+
+def test_goal_life_cycle_from_proposal_to_closing(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar", "heat", goal=GOAL)
+    assert room_env.view_room("solar", room)["waits_for"] == ["sign"]
+    assert room_env.view_room("bakery", room)["terms"] is None, "the sellers have not signed"
+    room_env.perform("solar", room, "agree")
+    room_env.perform("heat", room, "agree")
+    view = room_env.view_room("heat", room)
+    assert view["terms"]["goal"] == "Halve the energy bill"
+    assert [item["who"] for item in view["terms"]["signed"]] == ["bakery", "solar", "heat"]
+
+    room_env.perform(
+        "solar", room, "scenario", {"name": "Panels", "table": "panels = 20 | 25 | 30\nyield = panels * 90"}
+    )
+    assert room_env.view_room("bakery", room)["scenarios"][0]["rows"][1]["likely"] == "2250"
+    room_env.perform("bakery", room, "choose", {"key": "Panels", "why": "pays back soonest"})
+    room_env.perform("solar", room, "promise", {"text": "Ready before Easter", "who": "heat", "due": "2027-03-20"})
+    assert room_env.view_room("heat", room)["waits_for"] == ["promise"]
+    room_env.perform("heat", room, "take", {"key": "Ready"})
+    room_env.perform("heat", room, "task", {"title": "Mount the panels", "who": "heat", "due": "2027-02-01"})
+    room_env.perform("bakery", room, "reading", {"value": "4.100,0", "on": "2027-02-28"})
+    room_env.perform("bakery", room, "close", {"result": "partly", "why": "winter was long"})
+    for name in ("bakery", "solar", "heat"):
+        view = room_env.view_room(name, room)
+        assert view["closing"]["result"] == "partly"
+        assert view["measures"][0]["now"] == "4100"
+        assert view["promises"][0]["taken"] == "yes"
+        assert not view["refused"]
+    assert (
+        room_env.get_entry_ids("bakery", room)
+        == room_env.get_entry_ids("solar", room)
+        == room_env.get_entry_ids("heat", room)
+    )
+    assert room_env.get_entry_ids("expert", room) == set()
+
+
+def test_non_signing_participant_cannot_block_a_proposal(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar", goal=GOAL)
+    room_env.invite("bakery", room, member="expert", role="expert")
+    room_env.perform("expert", room, "decline", {"why": "I would do it otherwise"})
+    assert room_env.view_room("solar", room)["waits_for"] == ["sign"]
+    room_env.perform("solar", room, "agree")
+    assert room_env.view_room("bakery", room)["terms"]["goal"] == "Halve the energy bill"
+
+
+def test_removed_sellers_decline_no_longer_blocks_a_proposal(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar", "heat", goal=GOAL)
+    room_env.perform("heat", room, "decline", {"why": "Too early"})
+    assert room_env.view_room("solar", room)["waits_for"] == []
+    assert room_env.view_room("solar", room)["declined"][0]["declined"] == [{"who": "heat", "why": "Too early"}]
+    room_env.perform("bakery", room, "remove", {"who": "heat"})
+    assert room_env.view_room("solar", room)["waits_for"] == ["sign"]
+
+
+def test_duplicate_participant_names_are_disambiguated(
+    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise a member could impersonate the buyer by taking the same name."""
+    original_name, heat = CatalogReader.get_member_name, room_env.net["heat"].member_id
+    monkeypatch.setattr(
+        CatalogReader,
+        "get_member_name",
+        lambda shelf, member_id: "Bakery" if member_id == heat else original_name(shelf, member_id),
+    )
+    room = room_env.open_room("bakery", "solar")
+    room_env.invite("bakery", room, member=heat.hex(), role="seller")
+    names = [participant["name"] for participant in room_env.view_room("solar", room)["people"]]
+    assert names == ["bakery", "solar", f"Bakery ({heat.hex()[:6]})"]
+
+
+def test_room_cannot_be_deleted_while_hosted_guests_use_it(room_env: RoomEnvironment) -> None:
+    """The buyer is a guest and would lose the room if the host deleted it."""
+    arguments: Any = {"name": "Greta", "title": "A new roof", "invite": ["bakery", "solar"], "goal": None}
+    view = room_env.post.execute(
+        "bakery", lambda tables, core: room_operations.open_room_as_guest(tables, core, **arguments)
+    )
+    room = view["room"]
+    room_env.perform("bakery", room, "leave")
+    with pytest.raises(InvalidInputError, match="Greta"):
+        room_env.post.execute("bakery", room_operations.delete_room, room=room)
+    room_env.perform("bakery", room, "close", {"result": "reached", "why": "It is dry"}, seat=1)
+    room_env.post.execute("bakery", room_operations.delete_room, room=room)
+    assert room_env.get_entry_ids("bakery", room) == set()
+
+
+def test_guest_without_chat_history_does_not_see_concurrent_chat(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar")
+    room_env.net.offline.add("solar")
+    invited = room_env.invite("bakery", room, guest="Rosa", role="expert", without_talk=True)
+    room_env.perform("solar", room, "say", {"text": "Between us"})
+    room_env.converge()
+    room_env.perform("solar", room, "say", {"text": "Welcome, Rosa"})
+    room_env.perform("bakery", room, "say", {"text": "I am Rosa"}, seat=invited["seat"])
+    assert [item["text"] for item in room_env.view_room("bakery", room)["talk"]] == [
+        "Between us",
+        "Welcome, Rosa",
+        "I am Rosa",
+    ]
+    chat = room_env.view_room("bakery", room, seat=invited["seat"])["talk"]
+    assert [item["text"] for item in chat] == ["Welcome, Rosa", "I am Rosa"]
+
+
+def test_formulas_accept_only_numbers() -> None:
+    """Multiplying a string by a number could exhaust the memory of any node that opens the room."""
+    for formula in ("'a' * 9999", "b'a' * 9999", "True + n", "1; 2", "a = 1", "1if n else 2"):
+        [row, _] = scenarios.evaluate_table({"price": formula, "n": "1"})
+        assert "This cannot be read" in row["trouble"], formula
+
+
+def test_round_with_huge_precision_terminates() -> None:
+    """Runs in a subprocess, because a long integer computation cannot be interrupted."""
+    rows = {"far": "round(1, -999999999)", "near": "round(1234, -2) + round(2.6)"}
+    program = (
+        "from coopnode.goal_rooms.scenarios import evaluate_table; print([one['low'] for one in "
+        f"evaluate_table({rows})])"
+    )
+    assert subprocess.check_output([sys.executable, "-c", program], timeout=60, text=True) == "['0', '1203']\n"
+
+
+def test_dotless_i_makes_a_different_row_name() -> None:
+    [_, row] = scenarios.evaluate_table({"price": "2", "cost": "pr\u0131ce"})
+    assert "No line of this table is called" in row["trouble"]
+
+
+def test_excess_formulas_do_not_make_the_room_unreadable(
+    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(scenarios, "MAX_ROOM_FORMULA_CHARS", 50)
+    room = room_env.open_room("bakery", "solar")
+    for name in ("First", "Second"):
+        room_env.perform("solar", room, "scenario", {"name": name, "table": f"price = 20\ncost = {'price + ' * 3}1"})
+    rows = [[row["likely"] for row in item["rows"]] for item in room_env.view_room("bakery", room)["scenarios"]]
+    assert rows == [["20", "61"], ["20", None]]
+
+
+def test_only_the_latest_proposals_are_shown(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(room_views, "MAX_PROPOSALS", 2)
+    room = room_env.open_room("bakery", "solar")
+    for number in range(4):
+        room_env.perform("solar", room, "propose", {"goal": f"Goal {number}"})
+    assert [item["goal"] for item in room_env.view_room("bakery", room)["proposals"]] == ["Goal 3", "Goal 2"]
+
+
+def test_undecodable_payload_does_not_block_the_room(room_env: RoomEnvironment) -> None:
+    """Other nodes store the entry too and use it as a parent. See protocol/spec/goal-rooms.md."""
+    room = room_env.open_room("bakery", "solar", "heat")
+    core, payload = room_env.net["solar"].context, bytes(17)
+    signed_entry = entry.sign_entry(
+        payload,
+        room_id=bytes.fromhex(room),
+        author=messages.make_party_id(core.member_id),
+        epoch=0,
+        parents=get_tips(room_env, "solar", room),
+        at_ms=core.env.now_ms(),
+        is_chat=False,
+        coop_id=core.require_membership().coop_id,
+        seed=core.keys.signing_seed,
+    )
+    assert send_entries(room_env, "solar", "bakery", room, DecodedRoomEntry(signed_entry, payload)) == ""
+    room_env.perform("bakery", room, "say", {"text": "I have read it"})
+    room_env.converge()
+    assert [message["text"] for message in room_env.view_room("heat", room)["talk"]] == ["I have read it"]
+    assert room_env.view_room("heat", room)["refused"][0]["who"] == "solar"

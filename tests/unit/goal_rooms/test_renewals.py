@@ -1,0 +1,157 @@
+"""Tests for renewals and due date reminders in goal rooms."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.goal_rooms import calendar, export, reminders
+from coopnode.goal_rooms.export import format_date
+from coopnode.node.notifications import orders
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.unit.goal_rooms.room_environment import RoomEnvironment
+
+DAY_MS = 24 * 3600 * 1000
+
+
+def date_in_days(house: RoomEnvironment, days: int) -> str:
+    """Return the date `days` from now in input format."""
+    return format_date(house.net["bakery"].context.env.now_ms() + days * DAY_MS)
+
+
+def advance_days(house: RoomEnvironment, days: int) -> None:
+    house.net.clock.tick(days * 24 * 60)
+    house.post.run_maintenance()
+
+
+def create_room_with_renewal(house: RoomEnvironment, **fields: Any) -> str:
+    """Return a room whose goal is reached and in which solar has recorded an expiring contract."""
+    room = house.open_room("bakery", "solar")
+    house.perform("bakery", room, "close", {"result": "reached", "why": "It works"})
+    house.perform("solar", room, "renewal", {"title": "Care of the panels", "who": "solar", **fields})
+    return room
+
+
+def get_unseen_notifications(house: RoomEnvironment, name: str, room: str) -> list[str]:
+    core = house.net[name].context
+    unseen = core.database.read(lambda tables: tables.notifications.get_unseen("room", [bytes.fromhex(room)]))
+    return unseen.get(bytes.fromhex(room), [])
+
+
+def test_buyer_is_reminded_even_after_the_goal_is_closed(room_env: RoomEnvironment) -> None:
+    room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 60), days="20")
+    assert room_env.view_room("bakery", room)["waits_for"] == []
+    advance_days(room_env, 38)
+    assert "ends" not in get_unseen_notifications(room_env, "bakery", room)
+    advance_days(room_env, 3)
+    assert "ends" in get_unseen_notifications(room_env, "bakery", room)
+    assert "ends" not in get_unseen_notifications(room_env, "solar", room), "it is the buyer's to say"
+    view = room_env.view_room("bakery", room)
+    assert (view["waits_for"], view["renewals"][0]["is_asked"]) == (["renewal"], True)
+    with pytest.raises(InvalidInputError, match="only the buyer"):
+        room_env.perform("solar", room, "renew", {"key": "Care", "answer": "end"})
+    with pytest.raises(InvalidInputError, match="a day after"):
+        room_env.perform(
+            "bakery", room, "renew", {"key": "Care", "answer": "renew", "until": date_in_days(room_env, 1)}
+        )
+    room_env.perform("bakery", room, "renew", {"key": "Care", "answer": "renew", "until": date_in_days(room_env, 100)})
+    view = room_env.view_room("solar", room)
+    assert (view["waits_for"], view["renewals"][0]["answer"]) == ([], None)
+    assert format_date(view["renewals"][0]["ends_ms"]) == date_in_days(room_env, 100)
+    room_env.net.run_operation("bakery", lambda tables, core: mark_seen(tables, room))
+    advance_days(room_env, 81)
+    assert "ends" in get_unseen_notifications(room_env, "bakery", room), "before the next day, it is asked again"
+
+
+def mark_seen(tables: Transaction, room: str) -> Any:
+    from coopnode.core.post_commit import PostCommit
+
+    return tables.notifications.mark_seen(bytes.fromhex(room), "room"), PostCommit()
+
+
+def test_renewal_can_become_the_next_goal(room_env: RoomEnvironment) -> None:
+    room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 10))
+    assert room_env.view_room("bakery", room)["waits_for"] == ["renewal"], "it is asked 30 days before"
+    room_env.perform("bakery", room, "renew", {"key": "Care", "answer": "next", "why": "We want more of it"})
+    view = room_env.view_room("solar", room)
+    assert (view["title"], view["state"], view["renewals"][0]["answer"]) == ("Care of the panels", "open", "next")
+    room_env.perform("solar", room, "renewal", {"title": "Warranty", "ends": date_in_days(room_env, 5)})
+    room_env.perform("bakery", room, "renew", {"key": "Warranty", "answer": "next"})
+    assert room_env.view_room("solar", room)["title"] == "Care of the panels", "one goal after the other"
+
+
+def test_declined_renewal_is_raised_again_only_if_its_date_changes(room_env: RoomEnvironment) -> None:
+    room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 10))
+    room_env.perform("bakery", room, "renew", {"key": "Care", "answer": "end", "why": "Too dear"})
+    assert room_env.view_room("bakery", room)["renewals"][0]["answer"] == "end"
+    assert "Too dear" in room_env.net.run_operation("bakery", export.export_room, room=room)["text"]
+    room_env.perform("solar", room, "renewal", {"key": "Care", "ends": date_in_days(room_env, 12)})
+    assert room_env.view_room("bakery", room)["waits_for"] == ["renewal"]
+
+
+def test_invalid_renewal_input_is_rejected(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery")
+    for fields, message in (
+        ({}, "Say what runs out"),
+        ({"title": "Licence"}, "on which day"),
+        ({"title": "Licence", "ends": "2028-01-01", "days": "400"}, "whole number up to 366"),
+    ):
+        with pytest.raises(InvalidInputError, match=message):
+            room_env.perform("bakery", room, "renewal", fields)
+    room_env.perform("bakery", room, "renewal", {"title": "Licence", "ends": "2028-01-01"})
+    with pytest.raises(InvalidInputError, match="renew, next or end"):
+        room_env.perform("bakery", room, "renew", {"key": "Licence", "answer": "perhaps"})
+    room_env.write_changes(
+        "bakery", room, {"do": "put", "what": "renewal", "key": bytes(8), "set": {"title": "Warranty"}}
+    )
+    assert not room_env.view_room("bakery", room)["renewals"][1]["is_asked"]
+    with pytest.raises(InvalidInputError, match="first on which day"):
+        room_env.perform("bakery", room, "renew", {"key": "Warranty", "answer": "end"})
+
+
+def test_calendar_reminder_uses_the_notice_period(room_env: RoomEnvironment) -> None:
+    room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 60), days="20")
+    for name, reminds in (("bakery", True), ("solar", False)):
+        text = room_env.net.run_operation(name, calendar.export_room_calendar, room=room)["calendar"]
+        assert "SUMMARY:Care of the panels" in text
+        assert ("TRIGGER:-P20D" in text) is reminds
+
+
+def test_assignee_is_reminded_a_day_before_the_due_date(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar")
+    room_env.perform(
+        "bakery", room, "task", {"title": "Mount the panels", "who": "solar", "due": date_in_days(room_env, 3)}
+    )
+    core = room_env.net["solar"].context
+    core.config = replace(core.config, webhook_url="http://127.0.0.1:9/")
+    advance_days(room_env, 1)
+    assert "due" not in get_unseen_notifications(room_env, "solar", room)
+    advance_days(room_env, 1)
+    room_env.perform("bakery", room, "say", {"text": "Tomorrow!"})
+    advance_days(room_env, 1)
+    assert get_unseen_notifications(room_env, "solar", room).count("due") == 1
+    notifications = core.database.read(orders.get_due_notifications, core, "http://solar", DeliveryChannel.WEBHOOK)
+    assert any("due within a day" in notification.body["text"] for notification in notifications)
+
+
+def test_no_reminders_after_leaving(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar")
+    room_env.perform(
+        "bakery", room, "task", {"title": "Mount the panels", "who": "solar", "due": date_in_days(room_env, 3)}
+    )
+    room_env.perform("solar", room, "leave")
+    due_rooms = room_env.net["solar"].context.database.read(lambda tables: tables.goal_rooms.list_due_reminders(2**53))
+    assert due_rooms == []
+    assert list(reminders.iter_reminders(load_room(room_env, room), room_env.net["solar"].member_id + b"\0")) == []
+
+
+def load_room(house: RoomEnvironment, room: str) -> Any:
+    from coopnode.goal_rooms import service as room_service
+
+    loaded_room, _ = house.net["bakery"].context.database.read(room_service.load_room, bytes.fromhex(room))
+    assert loaded_room is not None
+    return loaded_room.room

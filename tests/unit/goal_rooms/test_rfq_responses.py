@@ -1,0 +1,257 @@
+"""Tests for responding to a request for quotation and continuing in a goal room."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms import rfq_responses
+from coopnode.node.notifications import orders
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.goal_rooms import rfq_response
+from coopnode.protocol.messaging import messages
+from coopnode.shopping import rfq_operations
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.unit.goal_rooms.room_environment import RoomEnvironment, create_environment
+
+DAY_MS = 86_400_000
+RFQ = {
+    "what": "less energy for our ovens",
+    "text": "The oven takes 60 % of it.",
+    "purpose": "Halve the energy bill",
+    "where": "Basel",
+    "budget": "12000 EUR",
+}
+
+
+@pytest.fixture
+def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
+    environment = create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+def publish_rfq(house: RoomEnvironment, name: str = "bakery", **fields: Any) -> str:
+    """Publish a request, replicate it and return its key."""
+    result = house.net.run_operation(name, rfq_operations.add_rfq, **(fields or RFQ))
+    house.net.deliver_all()
+    return str(result["key"])
+
+
+def send_response(house: RoomEnvironment, name: str, text: str = "We can.", **fields: Any) -> Any:
+    arguments = {"member": "bakery", "wish": "less energy", "text": text, **fields}
+    return house.post.execute(name, rfq_responses.respond_to_rfq, **arguments)
+
+
+def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
+    publish_rfq(room_env)
+    room_env.net.publish_listings("solar", {"panel-400": "Solar panel"})
+    send_response(room_env, "solar", "Panels on your roof", goods=["panel-400"])
+    send_response(room_env, "heat", "Let us look at the goal first", kind="goal")
+    send_response(room_env, "heat", "Let us look at the goal first!", kind="goal")
+    received = room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
+    assert {(item["member_name"], item["kind"], item["text"], item["title"], item["room"]) for item in received} == {
+        ("solar", "offer", "Panels on your roof", "less energy for our ovens", None),
+        ("heat", "goal", "Let us look at the goal first!", "less energy for our ovens", None),
+    }
+    assert not room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["answers"], (
+        "nobody sees what others have answered"
+    )
+
+    view = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["solar"])
+    room = view["room"]
+    assert (view["title"], view["proposals"][0]["goal"]) == ("less energy for our ovens", "Halve the energy bill")
+    assert (view["proposals"][0]["constraints"], view["proposals"][0]["budget"]["text"]) == ("Basel", "12000.00 EUR")
+    assert (
+        room_env.post.execute(
+            "bakery", rfq_responses.open_room_from_responses, answers=[received[0]["answer"], received[1]["answer"]]
+        )["room"]
+        == room
+    )
+    for name in ("bakery", "solar", "heat"):
+        view = room_env.view_room(name, room)
+        assert {(item["name"], item["role"]) for item in view["people"]} >= {("solar", "seller"), ("heat", "seller")}
+        assert [(item["author"], item["text"]) for item in view["offers"]] == [("solar", "Panels on your roof")]
+        assert view["offers"][0]["goods"][0]["sku"] == "panel-400"
+        assert [(item["who"], item["text"]) for item in view["talk"]] == [("heat", "Let us look at the goal first!")]
+        assert not view["refused"]
+    assert {
+        item["room"] for item in room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
+    } == {room}
+    assert room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"][0]["room"] == room
+    with pytest.raises(InvalidInputError, match="write it in the goal room"):
+        send_response(room_env, "solar")
+
+
+def test_response_after_room_is_closed_starts_a_new_room(room_env: RoomEnvironment) -> None:
+    publish_rfq(room_env)
+    send_response(room_env, "solar", "First")
+    first = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["solar"])["room"]
+    room_env.perform("bakery", first, "close", {"result": "reached", "why": "it was easy"})
+    room_env.net.clock.tick(5)
+    send_response(room_env, "solar", "Second")
+    assert room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"][0]["room"] is None
+    second = room_env.post.execute(
+        "bakery", rfq_responses.open_room_from_responses, answers=["solar"], title="Even less"
+    )["room"]
+    assert second != first
+    assert [item["text"] for item in room_env.view_room("bakery", second)["offers"]] == ["Second"]
+
+
+def test_help_is_requested_and_offered(room_env: RoomEnvironment) -> None:
+    publish_rfq(room_env, what="somebody who connects our till", kind="help")
+    publish_rfq(room_env, "expert", what="connecting tills", kind="offer")
+    requests = room_env.net.run_operation("solar", rfq_operations.list_rfqs)["wanted"]
+    assert {(item["title"], item["kind"]) for item in requests} == {
+        ("somebody who connects our till", "help"),
+        ("connecting tills", "offer"),
+    }
+    send_response(room_env, "expert", "On Monday", wish="somebody", kind="help")
+    view = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["expert"])
+    assert (view["talk"], [item["role"] for item in view["people"]]) == ([], ["buyer", "expert"])
+    with pytest.raises(InvalidInputError, match="offers this help: ask for it"):
+        send_response(room_env, "solar", member="expert", wish="connecting")
+
+
+def test_members_are_invited_to_one_room_or_separate_rooms(room_env: RoomEnvironment) -> None:
+    goal = {"goal": "Halve the energy bill"}
+    (room,) = room_env.post.execute(
+        "bakery", rfq_responses.send_private_rfq, members=["solar", "heat", "solar"], title="Energy", goal=goal
+    )["rooms"]
+    assert len(room_env.view_room("heat", room["room"])["people"]) == 3
+    rooms = room_env.post.execute(
+        "bakery", rfq_responses.send_private_rfq, members=["solar", "heat"], title="Water", apart=True
+    )["rooms"]
+    assert [[item["name"] for item in room["people"]] for room in rooms] == [["bakery", "solar"], ["bakery", "heat"]]
+    assert len(room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]) == 2
+    with pytest.raises(InvalidInputError, match="whom you want to ask"):
+        room_env.net.run_operation("bakery", rfq_responses.send_private_rfq, members=[], title="Energy")
+
+
+def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
+    core = room_env.net["bakery"].context
+    core.config = replace(core.config, webhook_url="http://127.0.0.1:9/")
+    publish_rfq(room_env)
+    send_response(room_env, "solar")
+    send_response(room_env, "solar", "We can, and cheaper.")
+    (notification,) = core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK)
+    assert (notification.body["kind"], notification.body["step"]) == ("wanted", "answered")
+    assert notification.body["text"].endswith("http://bakery/own/wanted")
+    assert "cheaper" not in str(notification.body), "it lies on strangers' machines"
+    core.database.write(lambda tables: tables.rfq_responses.delete_before(2**53))
+    assert core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK) == []
+
+
+def test_invalid_response_is_rejected(room_env: RoomEnvironment) -> None:
+    publish_rfq(room_env)
+    publish_rfq(room_env, what="less energy for lamps")
+    for fields, message in (
+        ({"member": "solar", "wish": "x"}, "your own wish"),
+        ({"kind": "gift"}, "an offer, with the goal, or with help"),
+        ({"text": " "}, "Write a word"),
+        ({"wish": "less energy"}, "several things that begin"),
+        ({"wish": "less energy for lamps", "text": "x" * 9_000}, "cannot be answered"),
+    ):
+        with pytest.raises(InvalidInputError, match=message):
+            send_response(room_env, "solar", **fields)
+    with pytest.raises(NotFoundError, match="not looking for 'gold'"):
+        send_response(room_env, "solar", wish="gold")
+    with pytest.raises(NotFoundError, match="no article 'panel'"):
+        send_response(room_env, "solar", wish="less energy for lamps", goods="panel")
+
+
+def test_ambiguous_response_selection_is_rejected(room_env: RoomEnvironment) -> None:
+    publish_rfq(room_env)
+    publish_rfq(room_env, what="rye")
+    for name, request in (("solar", "rye"), ("solar", "less"), ("heat", "less")):
+        send_response(room_env, name, wish=request)
+    response_ids = {
+        (item["member_name"], item["title"]): item["answer"]
+        for item in room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
+    }
+    for chosen, message in (
+        ([], "with whose answer"),
+        (["solar"], "several answers"),
+        ([response_ids["solar", "rye"], "heat"], "different wishes"),
+    ):
+        with pytest.raises(InvalidInputError, match=message):
+            room_env.net.run_operation("bakery", rfq_responses.open_room_from_responses, answers=chosen)
+    with pytest.raises(NotFoundError, match="has answered nothing"):
+        room_env.net.run_operation("bakery", rfq_responses.open_room_from_responses, answers=["expert"])
+
+
+def test_response_to_withdrawn_request_is_rejected_and_dropped(room_env: RoomEnvironment) -> None:
+    key = publish_rfq(room_env)
+    room_env.net.offline.add("solar")  # Solar does not learn that the request was withdrawn.
+    room_env.net.run_operation("bakery", rfq_operations.remove_rfq, what=key)
+    room_env.net.offline.clear()
+    send_response(room_env, "solar", "Too late")
+    assert not room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
+    (given,) = room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"]
+    assert "nobody looks for this here any more" in given["trouble"]
+    room_env.net.deliver_all()
+    room_env.net.connect("solar", "bakery")
+    room_env.post.run_maintenance("solar")
+    assert not room_env.net["solar"].context.database.read(lambda tables: tables.messages.list_unacknowledged())
+    assert not room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"][0]["is_wanted"]
+
+
+def test_responses_are_rate_limited(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    publish_rfq(room_env)
+    publish_rfq(room_env, what="rye")
+    monkeypatch.setattr(rfq_responses, "MAX_RESPONSES_PER_DAY", 1)
+    monkeypatch.setattr(rfq_responses, "MAX_RESPONSE_REVISIONS", 2)
+    for text in ("one", "two", "three"):
+        send_response(room_env, "solar", text)
+    send_response(room_env, "solar", wish="rye")
+    (received,) = room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
+    assert received["text"] == "two"
+    given = {
+        item["title"]: item["trouble"]
+        for item in room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"]
+    }
+    assert "one member can answer 1 wishes a day" in given["rye"]
+    assert "can be changed 2 times" in given["less energy for our ovens"]
+
+
+def test_response_must_have_a_single_recipient(room_env: RoomEnvironment) -> None:
+    key = publish_rfq(room_env)
+    core = room_env.net["solar"].context
+    bakery, heat = (messages.make_party_id(room_env.net[name].member_id) for name in ("bakery", "heat"))
+    thread_id = rfq_response.derive_response_thread_id(bakery[:-1], core.member_id, key)
+
+    def write(tables: Transaction) -> None:
+        body = {"wanted": key, "kind": "offer", "text": "x"}
+        MessageBox(tables, core).send(rfq_response.RFQ_RESPONSE_KIND, body, thread_id=thread_id, to=[bakery, heat])
+
+    with pytest.raises(ProtocolError) as error:
+        core.write(write)
+    assert error.value.reason is RejectionReason.NOT_A_PARTY
+
+
+def test_deferred_response_is_posted_to_the_room_exactly_once(
+    room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    publish_rfq(room_env)
+    send_response(room_env, "solar", "Panels")
+    with monkeypatch.context() as patched:
+        patched.setattr(MessageBox, "can_auto_reply", False)
+        room = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["solar"])["room"]
+    assert not room_env.view_room("bakery", room)["offers"]
+    room_env.post.run_maintenance("solar")
+    room_env.post.deliver_all()
+    assert [item["text"] for item in room_env.view_room("bakery", room)["offers"]] == ["Panels"]
+
+    core = room_env.net["solar"].context
+    (given,) = core.database.read(lambda tables: tables.rfq_responses.list_all())
+    core.write(lambda tables: tables.rfq_responses.set_room(given.thread_id, None))
+    room_env.perform("bakery", room, "say", {"text": "Hello"})
+    assert len(room_env.view_room("bakery", room)["offers"]) == 1, "its store had lost that it was said"

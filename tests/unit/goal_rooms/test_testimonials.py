@@ -1,0 +1,310 @@
+"""Tests for writing, publishing and verifying testimonials."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms import service as room_service
+from coopnode.goal_rooms import testimonial_operations, testimonials
+from coopnode.governance.members import keys
+from coopnode.governance.members import operations as member_operations
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.catalog import records
+from coopnode.protocol.catalog.records import TESTIMONIAL
+from coopnode.protocol.errors import ProtocolError
+from coopnode.protocol.goal_rooms import testimonial
+from coopnode.protocol.goal_rooms.changes import ChangeKind
+from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
+from coopnode.protocol.messaging.messages import make_party_id
+from coopnode.storage import Transaction
+from tests.support.members import InMemoryCoop
+from tests.support.voting import advance_time
+from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
+from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
+
+
+@pytest.fixture
+def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
+    environment = create_environment(tmp_path, "bakery", "solar", "heat")
+    yield environment
+    environment.net.close()
+
+
+def read_testimonials(net: InMemoryCoop, reader: str, about: str) -> list[Any]:
+    """Return a member's testimonials as the reader's node shows them."""
+    core = net[reader].context
+
+    def read(tables: Transaction) -> Any:
+        return testimonials.serialize_member_testimonials(
+            tables, core, CatalogReader(tables, core), net[about].member_id
+        )
+
+    published: list[Any] = core.database.read(read)["references"]
+    return published
+
+
+def publish_raw_records(net: InMemoryCoop, name: str, *rows: tuple[str, bytes, bytes]) -> None:
+    """Publish records without validating them."""
+
+    def put(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
+        tables.pending_edits.add(list(rows))
+        return None, core.publish(tables)
+
+    net.run_operation(name, put)
+
+
+def create_closed_room(house: RoomEnvironment, result: str = "reached") -> str:
+    """Return a closed room in which solar helped bakery for three hours."""
+    room = house.open_room("bakery", "solar", goal=GOAL)
+    house.perform("solar", room, "agree")
+    house.perform("solar", room, "hours", {"hours": "2"})
+    house.perform("bakery", room, "hours", {"hours": "1", "who": "solar"})
+    house.perform("bakery", room, "hours", {"hours": "8", "who": "bakery"})
+    house.perform("bakery", room, "reading", {"value": "3000", "on": "2027-03-01"})
+    house.perform("bakery", room, "reading", {"value": "2500", "on": "2027-04-01"})
+    house.perform("bakery", room, "reading", {"value": "4000", "on": "2027-02-01"})
+    house.perform("bakery", room, "close", {"result": result, "why": "it worked"})
+    return room
+
+
+def test_testimonial_is_public_only_once_the_seller_publishes_it(room_env: RoomEnvironment) -> None:
+    room = create_closed_room(room_env)
+    given = room_env.post.execute(
+        "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="Quick and clean"
+    )
+    key = given["reference"]["key"]
+    assert read_testimonials(room_env.net, "heat", "solar") == []
+    (received,) = room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"]
+    assert (received["key"], received["is_shown"], received["room"]) == (key, False, room)
+    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=key[:6])
+    assert room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"][0]["is_shown"]
+    (testimonial,) = read_testimonials(room_env.net, "heat", "solar")
+    assert (testimonial["buyer_name"], testimonial["is_guest"], testimonial["result"], testimonial["minutes"]) == (
+        "bakery",
+        False,
+        "reached",
+        180,
+    )
+    assert (testimonial["goal"], testimonial["text"]) == ("Halve the energy bill", "Quick and clean")
+    energy = {"name": "Energy", "unit": "kWh a month", "was": "5200", "aim": "2600", "reached": "2500"}
+    assert testimonial["measures"] == [energy]
+    by_name = room_env.net.run_operation("heat", testimonial_operations.list_testimonials, member="solar")
+    assert (by_name["name"], by_name["help_minutes"], by_name["references"]) == ("solar", 180, [testimonial])
+    room_env.net.run_operation("solar", testimonial_operations.hide_testimonial, key=key)
+    assert read_testimonials(room_env.net, "heat", "solar") == []
+    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+    assert len(read_testimonials(room_env.net, "heat", "solar")) == 1
+
+
+def test_newer_testimonial_for_the_same_goal_replaces_the_older(room_env: RoomEnvironment) -> None:
+    room = create_closed_room(room_env)
+    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="Quikc")
+    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+    room_env.net.clock.tick()
+    room_env.post.execute(
+        "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="Quick", hours="2.5"
+    )
+    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+    assert [
+        (testimonial["text"], testimonial["minutes"])
+        for testimonial in read_testimonials(room_env.net, "heat", "solar")
+    ] == [("Quick", 150)]
+
+
+def test_hours_are_counted_per_goal(room_env: RoomEnvironment) -> None:
+    room = create_closed_room(room_env)
+    room_env.perform("bakery", room, "next", {"title": "Heat from the oven"})
+    room_env.perform("solar", room, "hours", {"hours": "1"})
+    first = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")[
+        "reference"
+    ]
+    room_env.perform("bakery", room, "close", {"result": "partly", "why": "summer came"})
+    second = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")[
+        "reference"
+    ]
+    assert (first["goal"], first["minutes"], first["result"]) == ("Halve the energy bill", 180, "reached")
+    assert (second["goal"], second["minutes"], second["result"]) == ("Heat from the oven", 60, "partly")
+    assert second["measures"] == []
+
+
+def test_invalid_author_subject_or_text_is_rejected(room_env: RoomEnvironment) -> None:
+    room = room_env.open_room("bakery", "solar", goal={**GOAL, "goal": "é" * 400, "measures": []})
+    room_env.post.execute("bakery", room_operations.invite_participant, room=room, guest="Gil", role="expert")
+    for name, subject, message in (
+        ("bakery", "solar", "Close the goal first"),
+        ("solar", "bakery", "Only the buyer"),
+    ):
+        with pytest.raises(InvalidInputError, match=message):
+            room_env.post.execute(name, testimonial_operations.write_testimonial, room=room, who=subject)
+    room_env.perform("solar", room, "agree")
+    room_env.perform("bakery", room, "close", {"result": "reached", "why": "it worked"})
+    with pytest.raises(InvalidInputError, match="is a guest"):
+        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="Gil")
+    with pytest.raises(NotFoundError, match="'bakery' has helped here: solar, Gil"):
+        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="bakery")
+    with pytest.raises(InvalidInputError, match="This cannot be signed: 'text'"):
+        room_env.post.execute(
+            "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="x" * 2001
+        )
+    goal = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="sol")["reference"][
+        "goal"
+    ]
+    assert (goal[-1], len(goal.encode()) <= 500) == ("…", True)
+
+
+def test_guest_can_write_testimonials_except_for_their_host(room_env: RoomEnvironment) -> None:
+    view, _ = room_env.net["bakery"].context.write(
+        room_operations.open_room_as_guest,
+        room_env.net["bakery"].context,
+        name="Gil",
+        title="Bread",
+        invite=["solar"],
+        goal=None,
+    )
+    room = view["room"]
+    room_env.post.execute("bakery", room_operations.invite_participant, room=room, member="bakery", seat=1)
+    room_env.perform("bakery", room, "close", {"result": "reached", "why": "good bread"}, seat=1)
+    with pytest.raises(InvalidInputError, match="nobody could rely on it"):
+        room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="bakery", seat=1)
+    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar", seat=1)
+    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+    (testimonial,) = read_testimonials(room_env.net, "heat", "solar")
+    assert (testimonial["buyer_name"], testimonial["is_guest"], testimonial["goal"]) == ("bakery", True, "Bread")
+
+
+def test_invalid_testimonial_records_are_ignored(room_env: RoomEnvironment) -> None:
+    net = room_env.net
+    good = sign_testimonial(net, "bakery", "solar")
+    forged = sign_testimonial(net, "bakery", "solar", by="solar", text="The best of all")
+    altered = good.signed.to_bytes().replace(b"Quick", b"Quack")
+    assert testimonial.decode_testimonial(altered).text == "Quack and clean"
+    of_heat = sign_testimonial(net, "bakery", "heat")
+    key = testimonial.decode_testimonial(altered).key
+    rows = [
+        make_testimonial_record(good, b"0" * 16),
+        make_testimonial_record(forged),
+        (TESTIMONIAL, key, records.encode_record(TESTIMONIAL, key, {"said": altered})),
+        make_testimonial_record(of_heat),
+        (TESTIMONIAL, b"1" * 16, records.encode_record(TESTIMONIAL, b"1" * 16, {"said": bytes(65)})),
+    ]
+    publish_raw_records(net, "solar", *rows)
+    assert read_testimonials(net, "heat", "solar") == []
+    publish_raw_records(net, "solar", make_testimonial_record(good))
+    assert [testimonial["key"] for testimonial in read_testimonials(net, "heat", "solar")] == [good.key.decode()]
+
+
+def send_raw_testimonial(house: RoomEnvironment, room: str, testimonial: SignedTestimonial) -> None:
+    """Have the buyer write a testimonial to the room without validating it."""
+
+    def write_change(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
+        box = MessageBox(tables, core)
+        change = {
+            "do": ChangeKind.TESTIMONIAL,
+            "who": make_party_id(house.net["solar"].member_id),
+            "reference": testimonial.signed.to_bytes(),
+        }
+        room_service.append_entry(box, room_service.resolve_room(tables, core, room), change)
+        return None, box.post_commit
+
+    house.post.execute("bakery", write_change)
+
+
+def test_seller_cannot_publish_an_invalid_testimonial(room_env: RoomEnvironment) -> None:
+    room = create_closed_room(room_env)
+    forged = sign_testimonial(room_env.net, "heat", "solar", by="bakery")
+    send_raw_testimonial(room_env, room, forged)
+    send_raw_testimonial(room_env, room, sign_testimonial(room_env.net, "bakery", "heat"))
+    assert room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"] == []
+    with pytest.raises(InvalidInputError, match="Nobody would believe this"):
+        room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=forged.key.decode())
+    for key in ("", "ffffffffffffffff"):
+        with pytest.raises(NotFoundError, match="No buyer has given you such"):
+            room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=key)
+        with pytest.raises(NotFoundError, match="You show no one reference"):
+            room_env.net.run_operation("solar", testimonial_operations.hide_testimonial, key=key)
+
+
+def test_published_testimonials_are_limited(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(testimonials, "MAX_TESTIMONIALS", 1)
+    publish_raw_records(room_env.net, "solar", make_testimonial_record(sign_testimonial(room_env.net, "heat", "solar")))
+    room = create_closed_room(room_env)
+    room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")
+    with pytest.raises(InvalidInputError, match="hide one first"):
+        room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
+
+
+def test_testimonial_survives_buyers_key_rotation_and_departure(room_env: RoomEnvironment) -> None:
+    net = room_env.net
+    testimonial = sign_testimonial(net, "bakery", "solar")
+    publish_raw_records(net, "solar", make_testimonial_record(testimonial))
+    net.run_operation("bakery", keys.rotate_keys)
+    advance_time(net)
+    (current,) = read_testimonials(net, "heat", "solar")
+    assert (current["key"], current["buyer_status"]) == (testimonial.key.decode(), "active")
+    later = sign_testimonial(net, "bakery", "solar", text="With a new key, as if it were the old one")
+    publish_raw_records(net, "solar", make_testimonial_record(later))
+    assert [item["key"] for item in read_testimonials(net, "heat", "solar")] == [testimonial.key.decode()]
+    net.run_operation("bakery", member_operations.leave_coop)
+    advance_time(net, 30)
+    (current,) = read_testimonials(net, "heat", "solar")
+    assert (current["key"], current["buyer_status"]) == (testimonial.key.decode(), "left")
+
+
+def test_former_members_testimonials_are_hidden(room_env: RoomEnvironment) -> None:
+    net = room_env.net
+    testimonial = sign_testimonial(net, "bakery", "solar")
+    publish_raw_records(net, "solar", make_testimonial_record(testimonial))
+    core = net["heat"].context
+    assert (
+        core.database.read(testimonials.find_testimonial, core, net["solar"].member_id, testimonial.key) == testimonial
+    )
+    net.run_operation("solar", member_operations.leave_coop)
+    advance_time(net, 30)
+    assert read_testimonials(net, "heat", "solar") == []
+    assert core.database.read(testimonials.find_testimonial, core, net["solar"].member_id, testimonial.key) is None
+
+
+def test_published_testimonial_survives_room_deletion(room_env: RoomEnvironment) -> None:
+    room = create_closed_room(room_env)
+    key = room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")[
+        "reference"
+    ]["key"]
+    room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=key)
+    room_env.net.run_operation("solar", room_operations.delete_room, room=room)
+    (testimonial,) = room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"]
+    assert (testimonial["key"], testimonial["room"], testimonial["is_shown"]) == (key, None, True)
+
+
+def test_unpublished_testimonial_survives_room_deletion(room_env: RoomEnvironment) -> None:
+    room = create_closed_room(room_env)
+    room_env.post.execute(
+        "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="Quick and clean"
+    )
+    send_raw_testimonial(room_env, room, sign_testimonial(room_env.net, "bakery", "heat"))
+    room_env.net.run_operation("solar", room_operations.delete_room, room=room)
+    (given,) = room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"]
+    assert (given["text"], given["room"], given["is_shown"]) == ("Quick and clean", None, False)
+    room_env.post.execute("solar", testimonial_operations.publish_testimonial, key=given["key"])
+    assert [testimonial["text"] for testimonial in read_testimonials(room_env.net, "solar", "solar")] == [
+        "Quick and clean"
+    ]
+
+
+def test_testimonial_from_unknown_buyer_is_rejected(room_env: RoomEnvironment) -> None:
+    core = room_env.net["heat"].context
+    stranger = testimonial.decode_testimonial(
+        sign_testimonial(room_env.net, "bakery", "solar")
+        .signed.to_bytes()
+        .replace(room_env.net["bakery"].member_id, bytes(20))
+    )
+    with pytest.raises(ProtocolError, match="nobody here knows"):
+        testimonials.check_testimonial(core, stranger, room_env.net["solar"].member_id)

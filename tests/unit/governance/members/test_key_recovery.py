@@ -1,0 +1,205 @@
+"""Tests for recovering a membership after its keys are lost or stolen."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.core import keystore
+from coopnode.core.publisher import PublisherPhase
+from coopnode.governance import operations as governance_operations
+from coopnode.governance.members import founding, keys
+from coopnode.protocol.p2p.items import ItemKind
+from tests.support.members import InMemoryCoop, create_data_dir, seeded_random_bytes
+from tests.support.voting import (
+    advance_time,
+    assert_chain_consistent,
+    assert_quiescent,
+    cast_ballots,
+    get_poll,
+    open_poll,
+    sync_all,
+)
+
+FIVE = ("anna", "bert", "cora", "dora", "emil")
+
+
+@pytest.fixture
+def five_members(net: InMemoryCoop) -> InMemoryCoop:
+    net.create_coop(*FIVE)
+    return net
+
+
+def start_recovery(
+    net: InMemoryCoop, name: str, lost: bytes, via: str = "bert", recovery: str | None = None
+) -> dict[str, Any]:
+    """Run key recovery in a fresh data directory and return its result. The new node waits for a vote."""
+    core = net.create_member(name).context
+    bundle = net[via].context.database.read(lambda tables: tables.blocks.get_genesis())
+    assert bundle is not None
+    core.write(core.import_genesis, bundle, net[via].context.require_membership().coop_id)
+    net.fetch_blocks(name, via)
+    result = core.write(keys.recover_keys, core, member="Anna", member_names={lost: "anna"}, recovery=recovery)
+    net.stop(name)
+    net.start(name)
+    net.offline.add(name)  # members refuse to connect to it; it can only read the public blocks
+    return result
+
+
+def propose_rekey(net: InMemoryCoop, line: str) -> str:
+    """Propose a new key and return the poll ID."""
+    return open_poll(net, "bert", title="New key for Anna", effect={"what": "rekey", "statement": line})
+
+
+def approve_poll(net: InMemoryCoop, poll: str, *voters: str) -> str:
+    cast_ballots(net, poll, **dict.fromkeys(voters, "yes"))
+    advance_time(net)
+    net.offline.clear()
+    sync_all(net)
+    state: str = get_poll(net, poll)["state"]
+    return state
+
+
+def get_alert_text(net: InMemoryCoop, name: str) -> str:
+    return " ".join(alert["text"] for alert in net.run_operation(name, founding.show_status)["alarms"])
+
+
+def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) -> None:
+    five_members.publish_listings("anna", {"1": "Bread", "2": "Rolls"})
+    five_members.run_operation("anna", lambda tables, core: (None, core.publish_contact(tables, [])))
+    lost = five_members["anna"].member_id
+    five_members.stop("anna")
+    result = start_recovery(five_members, "new", lost)
+    new = five_members["new"]
+    assert not new.get_titles()
+    assert (new.member_id, new.context.is_member) == (lost, False)
+    assert five_members.run_operation("new", keys.show_key)["line"] == result["line"]
+    poll = propose_rekey(five_members, result["line"])
+    view = get_poll(five_members, poll)
+    assert view["effect"]["text"] == f"gives anna a new key, number {result['check']}"
+    with pytest.raises(NodeError, match="have not voted for your new key yet"):
+        five_members.run_operation("new", governance_operations.create_proposal, title="Let me in")
+    assert approve_poll(five_members, poll, "bert", "cora", "dora", "emil") == "enacted"
+    assert (new.context.is_member, new.phase) == (True, PublisherPhase.READY)
+    assert new.get_titles() == {"1": "Bread", "2": "Rolls"}
+    five_members.publish_listings("new", {"3": "Cake"})
+    assert five_members["cora"].get_titles(new) == {"1": "Bread", "2": "Rolls", "3": "Cake"}
+    advance_time(
+        five_members, 8
+    )  # a block must record the teller's return, since the lost node may have signed unknown votes
+    cast_ballots(five_members, open_poll(five_members, "new"), new="yes")
+    advance_time(five_members)
+    sync_all(five_members)
+    assert_chain_consistent(five_members)
+    assert_quiescent(five_members)
+
+
+def test_owner_is_warned_of_takeover_and_voids_it_by_rotating(five_members: InMemoryCoop) -> None:
+    anna = five_members["anna"].member_id
+    result = start_recovery(five_members, "thief", anna)
+    poll = propose_rekey(five_members, result["line"])
+    assert "SOMEBODY ASKS FOR YOUR MEMBERSHIP" in get_alert_text(five_members, "anna")
+    assert get_alert_text(five_members, "bert") == "", "it is Anna's affair"
+    cast_ballots(five_members, poll, bert="yes", cora="yes", dora="yes", emil="yes")
+    five_members.run_operation("anna", keys.rotate_keys)
+    advance_time(five_members, 1)
+    assert get_alert_text(five_members, "anna") == "", "the proposal can do no harm any more"
+    advance_time(five_members)
+    five_members.offline.clear()
+    sync_all(five_members)
+    assert get_poll(five_members, poll)["state"] == "void"
+    assert not five_members["thief"].context.is_member
+    assert five_members.run_operation("thief", keys.show_key)["state"] == "replaced"
+    with pytest.raises(InvalidInputError, match="goes on after none that the co-op has on record"):
+        propose_rekey(five_members, result["line"])
+
+
+def create_key_conflict(net: InMemoryCoop) -> None:
+    """Let anna and a thief with a copy of her keys rotate at the same time."""
+    anna = net["anna"].context
+    stolen = keystore.rotate_keys(anna.keys, 5, seeded_random_bytes("thief"))
+    net.offline.add("anna")
+    net.run_operation("anna", keys.rotate_keys)
+    net.offline.clear()
+    net.submit_items("bert", None, ItemKind.IDENTITY, anna.keys.identity_log[-1], stolen.identity_log[-1])
+    net.connect("anna")
+
+
+def test_vote_resolves_conflicting_rotations(five_members: InMemoryCoop) -> None:
+    create_key_conflict(five_members)
+    assert "contradict each other" in get_alert_text(five_members, "anna")
+    with pytest.raises(NodeError, match="another one would not help"):
+        five_members.run_operation("anna", keys.rotate_keys)
+    view = five_members.run_operation("anna", keys.show_key)
+    assert view["state"] == "contested"
+    poll = propose_rekey(five_members, view["line"])
+    assert approve_poll(five_members, poll, "bert", "cora", "dora", "emil") == "enacted"
+    assert (five_members.run_operation("anna", keys.show_key)["state"], get_alert_text(five_members, "anna")) == (
+        "holds",
+        "",
+    )
+    five_members.publish_listings("anna", {"1": "Bread"})
+    assert five_members["bert"].get_titles(five_members["anna"]) == {"1": "Bread"}
+
+
+def test_recovery_key_resolves_conflict_without_vote(net: InMemoryCoop) -> None:
+    _, recovery = create_data_dir(net.path / "anna", "anna", port=8420)
+    net.start("anna")
+    net.run_operation("anna", founding.create_coop, name="North", charter="fast")
+    for name in FIVE[1:]:
+        net.create_member(name)
+        net.join(name, net.create_invitation("anna"))
+        net.sync_blocks()
+    sync_all(net)
+    create_key_conflict(net)
+    net.run_operation("anna", keys.rotate_keys, recovery=keystore.format_recovery_key(recovery))
+    advance_time(net)
+    assert (net.run_operation("anna", keys.show_key)["state"], get_alert_text(net, "anna")) == ("holds", "")
+    net.publish_listings("anna", {"1": "Bread"})
+    assert net["bert"].get_titles(net["anna"]) == {"1": "Bread"}
+
+
+def test_invalid_recovery_request_gives_clear_error(five_members: InMemoryCoop) -> None:
+    with pytest.raises(NotFoundError, match="Nobody is called"):
+        start_recovery(five_members, "new", bytes(20))
+    with pytest.raises(NodeError, match="not a whole line for a new key"):
+        propose_rekey(five_members, "coopnode-key:abc")
+
+
+def test_recovery_key_alone_restores_membership(net: InMemoryCoop) -> None:
+    """The machine and all backups are lost. Each recovery key works once and yields the next."""
+    _, seed = create_data_dir(net.path / "anna", "anna", port=8420)
+    net.start("anna")
+    net.run_operation("anna", founding.create_coop, name="North", charter="fast")
+    for name in FIVE[1:]:
+        net.create_member(name)
+        net.join(name, net.create_invitation("anna"))
+        net.sync_blocks()
+    sync_all(net)
+    net.publish_listings("anna", {"1": "Bread"})
+    net.run_operation("anna", keys.rotate_keys)
+    lost = net["anna"].member_id
+    recovery_key = keystore.format_recovery_key(seed)
+    for number in range(2):
+        name = ("anna", "new", "newer")[number]
+        net.publish_listings(name, {f"{number}": "Rolls"})
+        net.stop(name)
+        with pytest.raises(NodeError, match="does not belong to this member"):
+            start_recovery(net, f"thief {number}", lost, recovery=keystore.format_recovery_key(bytes(32)))
+        net.stop(f"thief {number}")
+        new = ("new", "newer")[number]
+        result = start_recovery(net, new, lost, recovery=recovery_key)
+        recovery_key = result["recovery"]
+        assert result["line"] is None
+        net.offline.clear()
+        sync_all(net)
+        advance_time(net, 8)
+        assert (net[new].context.is_member, net[new].phase) == (True, PublisherPhase.READY)
+    net.publish_listings("newer", {"3": "Cake"})
+    assert net["cora"].get_titles(net["newer"]) == {"0": "Rolls", "1": "Rolls", "3": "Cake"}
+    cast_ballots(net, open_poll(net, "newer"), newer="yes")
+    advance_time(net)
+    sync_all(net)
+    assert_chain_consistent(net)

@@ -1,0 +1,89 @@
+"""Tests for candidate names in elections and for warnings before the tellers' term ends."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from coopnode.governance import operations as governance_operations
+from coopnode.governance.members import founding
+from coopnode.governance.members import operations as member_operations
+from coopnode.node.notifications.scheduler import get_due_reminders, mark_reminder_sent
+from coopnode.protocol.governance import statements
+from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.p2p.items import ItemKind
+from tests.support.members import InMemoryCoop, sign_statement
+from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, open_poll, run_poll, sync_all
+
+NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
+
+
+def publish_names(net: InMemoryCoop) -> None:
+    """Let every member publish their name."""
+    for name in net.members:
+        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+
+
+def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop) -> None:
+    net.create_coop(*NINE[:4])
+    publish_names(net)
+    ids = [net[name].member_id for name in ("bert", "cora")]
+    fields: dict[str, Any] = {
+        "title": "Our board",
+        "text": "",
+        "method": "ranked",
+        "options": ["cora", "bert"],  # deliberately swapped
+        "seats": 1,
+        "window_ms": 5_000,
+        "hidden": False,
+        "review_ms": 0,
+        "effect": {"what": "elect", "office": "board", "candidates": ids, "term_ms": 10**10},
+    }
+    net.submit_items(
+        "anna", None, ItemKind.STATEMENT, sign_statement(net["dora"], statements.PROPOSAL, revision=5, **fields)
+    )
+    (proposal,) = net.run_operation("anna", governance_operations.list_proposals)["proposals"]
+    advance_time(net, 1)
+    cast_ballots(net, proposal["id"], anna="cora > bert", bert="cora", cora="2")
+    view = net.run_operation("anna", governance_operations.show_proposal, proposal=proposal["id"])
+    assert view["options"] == ["bert", "cora"]
+    assert {ballot["choice"] for ballot in view["ballots"]} == {"cora > bert", "cora"}
+    assert view["tally"]["text"] == "first choices: cora 3, bert 0; chosen: cora"
+    advance_time(net, 9)
+    sync_all(net)
+    view = get_poll(net, proposal["id"])
+    assert (view["tally"]["chosen"], view["counted"]["chosen"]) == (["cora"], ["cora"])
+    assert dict(get_coop_state(net).offices["board"]).keys() == {net["cora"].member_id}
+    minutes = json.dumps(net.run_operation("anna", member_operations.read_minutes))
+    assert "first choices: cora 3, bert 0; chosen: cora" in minutes
+    assert "cora takes office: board" in minutes
+
+
+def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    net.create_coop(*NINE)
+    publish_names(net)
+    latest = max(NINE, key=lambda name: net[name].member_id)
+    effect = {"what": "elect", "office": "tellers", "candidates": [latest], "term_ms": 40 * DAY_MS}
+    run_poll(net, dict.fromkeys(NINE, latest), effect=effect)
+    view = net.run_operation("anna", member_operations.show_tellers)
+    assert [teller["name"] for teller in view["tellers"] if teller["elected"]] == [latest]
+    assert (view["elected_until_ms"], view["warning"]) == (get_coop_state(net).elected_until_ms, None)
+    assert net.run_operation("anna", founding.show_status)["notes"] == []
+
+    net.clock.tick(15 * 24 * 60)
+    (note,) = net.run_operation("anna", founding.show_status)["notes"]
+    assert "The term of the elected tellers ends on" in note
+    core = net["anna"].context
+    (reminder,) = core.database.read(get_due_reminders, core, "http://anna.test")
+    assert (reminder.body["kind"], note in reminder.body["text"]) == ("tellers", True)
+    core.write(mark_reminder_sent, core, reminder.notification_id)
+    assert core.database.read(get_due_reminders, core, "http://anna.test") == []
+    open_poll(net, effect=effect, window_ms=DAY_MS)
+    assert net.run_operation("anna", member_operations.show_tellers)["warning"] is None, "an election is under way"
+
+    net.clock.tick(30 * 24 * 60)
+    advance_time(net, 9)
+    assert (get_coop_state(net).elected, net.run_operation("anna", founding.show_status)["notes"]) == ((), [])
+    assert "those who are here longest sign" in json.dumps(net.run_operation("anna", member_operations.read_minutes))

@@ -1,0 +1,147 @@
+"""Tests that the minutes describe every change in a block."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.governance import minutes
+from coopnode.governance.labels import PhraseRenderer
+from coopnode.governance.minutes import MinutesCache
+from coopnode.storage import Transaction
+from tests.support.members import InMemoryCoop
+from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
+
+FOUR = ("anna", "bert", "carl", "dora")
+YES = dict.fromkeys(FOUR, "yes")
+
+
+@pytest.fixture
+def four_members(net: InMemoryCoop) -> InMemoryCoop:
+    net.create_coop(*FOUR)
+    return net
+
+
+def read_minutes(net: InMemoryCoop, name: str = "anna", chronicle: MinutesCache | None = None) -> list[dict[str, Any]]:
+    """Return the minutes of all blocks as seen by `name`."""
+    core, reader = net[name].context, chronicle or MinutesCache()
+
+    def read_all(tables: Transaction) -> list[dict[str, Any]]:
+        shelf = CatalogReader(tables, core)
+        formatter = PhraseRenderer(lambda member_id: reader.get_member_name(shelf, member_id), lambda time_ms: "then")
+        return [minutes.serialize_block(block, formatter) for block in reader.get_blocks(tables, core)]
+
+    return core.database.read(read_all)
+
+
+def get_entry_texts(blocks: list[dict[str, Any]]) -> list[str]:
+    return [entry["text"] for block in blocks for entry in block["entries"]]
+
+
+def test_minutes_record_founding_and_admissions(four_members: InMemoryCoop) -> None:
+    blocks = read_minutes(four_members)
+    assert [block["page"] for block in blocks] == [0, 1, 2, 3]
+    assert get_entry_texts(blocks[:2]) == [
+        "The co-op is founded by anna.",
+        "bert joins, brought in by anna.",
+        "The tellers are now anna, bert.",
+    ]
+    assert (blocks[0]["secretary"], blocks[0]["signed_by"]) == (None, [])
+    assert blocks[3]["secretary_name"] in blocks[3]["signed_by"]
+
+
+def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) -> None:
+    poll = run_poll(
+        four_members,
+        {"anna": "yes", "bert": "yes", "carl": "no"},
+        effect={"what": "set", "name": "fee_bp", "value": 80},
+    )
+    opened, counted = read_minutes(four_members)[-2:]
+    assert get_entry_texts([opened, counted]) == [
+        "Put to the vote: 'Open on Mondays?', proposed by anna; if carried, it sets the fee on members' sales to "
+        "0.8 %. 4 may vote, from then to then.",
+        "'Open on Mondays?': 2 yes, 1 no. 3 of 4 voted; the quorum of 1 is reached. Carried.",
+        "In force: 'Open on Mondays?'.",
+        "The fee on members' sales: 0.8 %, until now 0 %.",
+    ]
+    entry = counted["entries"][0]
+    assert (entry["what"], entry["poll"], entry["title"]) == ("counted", poll, "Open on Mondays?")
+    assert (entry["voted"], entry["absent"]) == (["anna", "bert", "carl"], ["dora"])
+    assert entry["tally"]["rounds"] == [["votes", (), (), (2, 1)]]
+
+
+def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryCoop) -> None:
+    dora = four_members["dora"].member_id.hex()
+    run_poll(four_members, YES, effect={"what": "suspend", "member": dora, "for_ms": 20_000})
+    assert "dora is suspended until then." in get_entry_texts(read_minutes(four_members)[-1:])
+    advance_time(four_members, 20)
+    run_poll(four_members, YES, effect={"what": "expel", "member": dora})
+    texts = get_entry_texts(read_minutes(four_members))
+    assert texts[-4:] == [
+        "'Open on Mondays?': 4 yes, 0 no. 4 of 4 voted; the quorum of 1 is reached. Carried.",
+        "In force: 'Open on Mondays?'.",
+        "dora is expelled.",
+        texts[-1],
+    ]
+    assert texts.index("dora is not suspended any more.") < texts.index("dora is expelled.")
+
+
+def test_minutes_record_missed_quorum(four_members: InMemoryCoop) -> None:
+    run_poll(four_members, YES, effect={"what": "rule", "decision": "ordinary", "rule": [0, 1_000, 7_500, 5_000, 0]})
+    poll = open_poll(four_members, window_ms=20_000)
+    cast_ballots(four_members, poll, anna="yes")
+    advance_time(four_members, 22)
+    assert get_entry_texts(read_minutes(four_members)[-1:]) == [
+        "'Open on Mondays?': 1 yes, 0 no. 1 of 4 voted; 2 more needed for the quorum of 3. "
+        "Too few have voted: the poll is open once more, until then."
+    ]
+    advance_time(four_members, 22)
+    assert "Not carried: too few have voted, twice." in get_entry_texts(read_minutes(four_members)[-1:])[0]
+    assert read_minutes(four_members)[-1]["entries"][0]["poll"] == poll
+
+
+def test_cached_minutes_are_extended_incrementally(four_members: InMemoryCoop) -> None:
+    cache = MinutesCache()
+    before = read_minutes(four_members, chronicle=cache)
+    run_poll(four_members, YES)
+    after = read_minutes(four_members, chronicle=cache)
+    assert after == read_minutes(four_members)
+    assert [block["id"] for block in after] == [block["id"] for block in read_minutes(four_members, "dora")]
+    assert after[: len(before)] == before
+    assert len(after) == len(before) + 2
+
+
+def test_long_voter_list_appears_only_in_full_view(four_members: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(minutes, "MAX_LISTED_VOTERS", 3)
+    run_poll(four_members, YES)
+
+    def get_tally_entry(tables: Transaction, *, full: bool) -> dict[str, Any]:
+        summary = MinutesCache().get_blocks(tables, four_members["anna"].context)[-1]
+        return minutes.serialize_block(summary, PhraseRenderer(bytes.hex), all_voters=full)["entries"][0]  # type: ignore[no-any-return]
+
+    assert "voted" not in four_members["anna"].context.database.read(lambda tables: get_tally_entry(tables, full=False))
+    assert (
+        len(four_members["anna"].context.database.read(lambda tables: get_tally_entry(tables, full=True))["voted"]) == 4
+    )
+
+
+def test_minutes_record_election_result(four_members: InMemoryCoop) -> None:
+    candidates = [four_members[name].member_id.hex() for name in FOUR[:3]]
+    poll = open_poll(
+        four_members,
+        title="Board",
+        method="ranked",
+        options=list(FOUR[:3]),
+        seats=2,
+        effect={"what": "elect", "office": "board", "candidates": candidates, "term_ms": 20_000},
+    )
+    cast_ballots(four_members, poll, anna=[1, 0], bert=[1, 0], carl=[0, 1], dora="abstain")
+    advance_time(four_members)
+    texts = get_entry_texts(read_minutes(four_members)[-1:])
+    assert texts[0].startswith("'Board': first choices: bert 2, anna 1, carl 0, 1 abstained; chosen: bert, anna. ")
+    assert {"anna takes office: board, until then.", "bert takes office: board, until then."} <= set(texts)
+    advance_time(four_members, 20)
+    run_poll(four_members, YES)
+    assert "anna leaves office: board." in get_entry_texts(read_minutes(four_members))

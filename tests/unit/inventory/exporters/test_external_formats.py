@@ -1,0 +1,149 @@
+"""Tests for the UBL, Google Merchant and DFC exporters."""
+
+from __future__ import annotations
+
+import csv
+import json
+import tarfile
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from lxml import etree
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.inventory.exporters.registry import FORMATS, ExportSeller, select_export_format
+from coopnode.inventory.importers.reader import ImportedListing, ImportedStockLevel
+
+SCHEMAS = Path(__file__).parents[4].parent / "shared" / "data" / "ubl21-xsd.tar.gz"
+SHOP = ExportSeller("Mill & Söhne", "ab" * 20, "http://mill.example/", 1_800_000_000_000)
+BREAD = ImportedListing(
+    "RYE 1/KG",
+    {
+        "title": "Rye & <spelt> bread\ufffe",
+        "text": "Baked\tdaily.\n1 kg",
+        "price_minor": 420,
+        "currency": "EUR",
+        "price_steps": [[10, 390]],
+        "unit": "KGM",
+        "pack_milli": 1_000,
+        "minimum": 2,
+        "brand": "Mill",
+        "mpn": "R1",
+        "gtin": "4006381333931",
+        "category": ["Food", "Bread"],
+        "tags": ["rye", "daily"],
+        "attributes": {"Crust": 'dark "brown"'},
+        "tax_bp": 750,
+        "weight_g": 1_050,
+        "picture_urls": ["https://mill.example/a,b.jpg", "https://mill.example/c.jpg"],
+        "url": "https://mill.example/rye",
+        "variant_of": "RYE",
+    },
+    (ImportedStockLevel(quantity_milli=2_500), ImportedStockLevel("north", quantity_milli=1_000)),
+)
+FLOUR = ImportedListing(
+    "FLOUR", {"title": "Flour", "price_minor": 1_000, "currency": "JPY"}, (ImportedStockLevel(available=False),)
+)
+REPAIR = ImportedListing("REPAIR", {"title": "Repairs, on request"})
+PRODUCTS = [BREAD, FLOUR, REPAIR]
+
+
+def export_text(format_name: str, products: list[ImportedListing] = PRODUCTS) -> str:
+    return "".join(FORMATS[format_name].write(products, SHOP))
+
+
+@pytest.fixture(scope="module")
+def schema(tmp_path_factory: pytest.TempPathFactory) -> etree.XMLSchema:
+    if not SCHEMAS.exists():
+        pytest.skip("shared: the schemas of UBL 2.1 are not beside the repository")
+    directory = tmp_path_factory.mktemp("ubl")
+    with tarfile.open(SCHEMAS) as archive:
+        archive.extractall(directory, filter="data")
+    return etree.XMLSchema(etree.parse(directory / "maindoc" / "UBL-Catalogue-2.1.xsd"))
+
+
+def test_ubl_catalog_is_valid_against_schema(schema: etree.XMLSchema) -> None:
+    catalog = etree.fromstring(export_text("ubl").encode())
+    schema.assertValid(catalog)
+    texts = [element.text for element in catalog.iter("{*}PriceAmount")]
+    assert texts == ["4.20", "3.90", "1000"]
+    assert [element.text for element in catalog.iter("{*}OrderableIndicator")] == ["true", "false", "true"]
+
+
+def test_empty_ubl_catalog_is_rejected() -> None:
+    with pytest.raises(InvalidInputError, match="no article yet"):
+        export_text("ubl", [])
+
+
+def test_google_feed_has_required_fields() -> None:
+    namespaces = {"g": "http://base.google.com/ns/1.0"}
+    items = ElementTree.fromstring(export_text("google")).findall("channel/item")
+    assert len(items) == 2  # Products without a price are omitted.
+
+    def field_values(name: str) -> list[str | None]:
+        return [element.text for element in items[0].findall(f"g:{name}", namespaces)]
+
+    assert field_values("id") == ["RYE 1/KG"]
+    assert field_values("title") == ["Rye & <spelt> bread"]
+    assert field_values("price") == ["4.20 EUR"]
+    assert field_values("availability") == ["in_stock"]
+    assert field_values("unit_pricing_measure") == ["1 kg"]
+    assert field_values("additional_image_link") == ["https://mill.example/c.jpg"]
+    assert field_values("identifier_exists") == []
+    assert items[1].findtext("g:link", "", namespaces) == f"http://mill.example/listing/{'ab' * 20}/FLOUR"
+    assert items[1].findtext("g:availability", "", namespaces) == "out_of_stock"
+    assert items[1].findtext("g:identifier_exists", "", namespaces) == "no"
+
+
+def test_google_tsv_feed() -> None:
+    rows = list(csv.DictReader(export_text("google-tsv").splitlines(), delimiter="\t"))
+    assert [row["id"] for row in rows] == ["RYE 1/KG", "FLOUR"]
+    assert rows[0]["description"] == "Baked daily. 1 kg"
+    assert rows[0]["image_link"] == "https://mill.example/a%2Cb.jpg"
+
+
+def test_dfc_graph_has_products_items_and_offers() -> None:
+    graph = json.loads(export_text("dfc"))["@graph"]
+    by_type: dict[str, list[dict[str, object]]] = {}
+    for node in graph:
+        by_type.setdefault(node["@type"], []).append(node)
+    assert {name: len(nodes) for name, nodes in by_type.items()} == {
+        "dfc-b:Enterprise": 1,
+        "dfc-b:SuppliedProduct": 3,
+        "dfc-b:CatalogItem": 3,
+        "dfc-b:Offer": 2,
+    }
+    item, sold_out, untracked = by_type["dfc-b:CatalogItem"]
+    assert (item["dfc-b:sku"], item["dfc-b:stockLimitation"]) == ("RYE 1/KG", 3.5)
+    assert sold_out["dfc-b:stockLimitation"] == 0
+    assert "dfc-b:stockLimitation" not in untracked
+    ids = {node["@id"] for node in graph}
+    assert {item["dfc-b:references"], item["dfc-b:offeredThrough"], item["dfc-b:managedBy"]} <= ids
+    assert by_type["dfc-b:Offer"][0]["dfc-b:hasPrice"] == {
+        "@type": "dfc-b:Price",
+        "dfc-b:value": 4.2,
+        "dfc-b:hasUnit": "dfc-m:Euro",
+        "dfc-b:VATrate": 7.5,
+    }
+
+
+@pytest.mark.parametrize(
+    ("file", "format_name"),
+    [
+        ("a.csv", "csv"),
+        ("A.CSV", "csv"),
+        ("a.xml", "google"),
+        ("a.ubl.xml", "ubl"),
+        ("a.tsv", "google-tsv"),
+        ("a.jsonld", "dfc"),
+    ],
+)
+def test_format_is_chosen_by_file_extension(file: str, format_name: str) -> None:
+    assert select_export_format("auto", Path(file)).name == format_name
+    assert select_export_format("ndjson", Path(file)).name == "ndjson"
+
+
+def test_unknown_extension_requires_explicit_format() -> None:
+    with pytest.raises(InvalidInputError, match=r"Name a format.*csv \(.csv\)"):
+        select_export_format("auto", Path("stock"))

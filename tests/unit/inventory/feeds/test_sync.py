@@ -1,0 +1,371 @@
+"""Tests for feed runs: change detection, safety checks, scheduling and input validation."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import os
+import zipfile
+
+import pytest
+from aiohttp import web
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.governance.members import founding
+from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.exporters import operations as export_operations
+from coopnode.inventory.exporters.registry import FORMATS
+from coopnode.inventory.feeds import file_source, safety_checks
+from coopnode.inventory.feeds import operations as feed_operations
+from coopnode.inventory.feeds.models import MINUTE_S, build_feed_config
+from coopnode.inventory.feeds.run_log import FeedRunStatus
+from coopnode.inventory.importers import pipeline as import_pipeline
+from coopnode.storage import Transaction
+from tests.unit.inventory.feeds.harness import HEADER, FeedHarness, make_rows, serve_http
+
+
+async def test_only_changes_are_published(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(10)))
+    first = await member.run_feed()
+    assert (first.outcome, first.read, first.new, first.changed, first.gone) == (FeedRunStatus.PUBLISHED, 10, 10, 0, 0)
+    member.published.clear()
+    assert (await member.run_feed()).outcome is FeedRunStatus.UNCHANGED
+    assert member.published == []
+    member.write_csv(*make_rows(9), "a009,Article 9,11.00,10", "b,New,1.00,1")
+    second = await member.run_feed()
+    assert (second.new, second.changed, second.gone) == (1, 1, 0)
+    assert member.published == [3]  # One changed listing, and one new listing with its stock.
+    assert [item["price"] for item in second.differences] == ["1.00 EUR", "11.00 EUR"]
+
+
+async def test_dry_run_reports_changes_without_applying_them(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(3)))
+    dry_run = await member.run_feed(dry_run=True)
+    assert (dry_run.outcome, dry_run.new, len(dry_run.differences)) == (FeedRunStatus.DRY_RUN, 3, 3)
+    assert member.stock() == {}
+    assert member.run_log() == []
+
+
+EXPECTED_STOCK = {
+    "remove": {"a000": "1", "a001": "2", "a002": "3"},
+    "sold-out": {"a000": "1", "a001": "2", "a002": "3", "a003": "0"},
+    "keep": {"a000": "1", "a001": "2", "a002": "3", "a003": "4"},
+}
+
+
+@pytest.mark.parametrize("missing", EXPECTED_STOCK)
+async def test_missing_products_follow_configured_action(member: FeedHarness, missing: str) -> None:
+    member.add_feed(member.write_csv(*make_rows(4)), missing=missing)
+    await member.run_feed()
+    member.write_csv(*make_rows(3))
+    assert (await member.run_feed()).gone == (missing != "keep")
+    assert member.stock() == EXPECTED_STOCK[missing]
+    assert (await member.run_feed()).outcome is FeedRunStatus.UNCHANGED  # The product is counted as missing only once.
+
+
+async def test_manually_added_product_is_never_removed(member: FeedHarness) -> None:
+    member.execute(inventory_operations.add_listing, sku="mine", listing={"title": "Repairs"}, quantity_milli=1_000)
+    member.add_feed(member.write_csv(*make_rows(2)))
+    await member.run_feed()
+    assert member.stock() == {"a000": "1", "a001": "2", "mine": "1"}
+
+
+async def test_product_belongs_to_first_feed_that_imports_it(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(4)))
+    await member.run_feed()
+    member.add_feed(member.write_csv("a000,Other,1.00,99", "z,New,1.00,5", name="second.csv"), name="second")
+    second = await member.run_feed("second")
+    assert (second.new, second.others) == (1, 2)
+    assert member.stock()["a000"] == "1"
+    member.execute(feed_operations.remove_feed, name="till")
+    assert member.stock()["a000"] == "1"  # The feed's products remain.
+    await member.run_feed("second")
+    assert member.stock()["a000"] == "99"
+
+
+BROKEN_EXPORTS = {
+    "an empty export": [],
+    "half of the rows": make_rows(5),
+    "prices in cents": make_rows(10, price="0.10"),
+    "prices without a point": make_rows(10, price="1000.00"),
+    "a till that was counted empty": [row.rpartition(",")[0] + ",0" for row in make_rows(10)],
+    "no quantities": [row.rpartition(",")[0] + "," for row in make_rows(10)],
+    "another format": ["nonsense,,x,y"] * 10,
+}
+
+
+@pytest.mark.parametrize("case", BROKEN_EXPORTS)
+async def test_broken_export_requires_confirmation(member: FeedHarness, case: str) -> None:
+    member.add_feed(member.write_csv(*make_rows(10)))
+    await member.run_feed()
+    before = member.stock()
+    member.write_csv(*BROKEN_EXPORTS[case])
+    run = await member.run_feed()
+    assert run.outcome is FeedRunStatus.NEEDS_CONFIRMATION
+    assert run.trouble.endswith(".")
+    assert member.stock() == before
+    (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
+    assert note.startswith(f"The feed till has stopped and asks: {run.trouble}")
+    assert "coopnode feed accept till" in note
+
+
+@pytest.mark.parametrize("case", ["an empty export", "half of the rows", "prices in cents", "no quantities"])
+async def test_broken_export_is_published_without_safety_checks(
+    member: FeedHarness, case: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Control for the previous test."""
+    member.add_feed(member.write_csv(*make_rows(10)))
+    await member.run_feed()
+    monkeypatch.setattr("coopnode.inventory.feeds.apply.check_impact", lambda *_: "")
+    member.write_csv(*BROKEN_EXPORTS[case])
+    assert (await member.run_feed()).outcome is FeedRunStatus.PUBLISHED
+
+
+async def test_confirmation_covers_only_the_reported_changes(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(10)))
+    await member.run_feed()
+    member.write_csv(*make_rows(5))
+    assert (await member.run_feed()).outcome is FeedRunStatus.NEEDS_CONFIRMATION
+    member.write_csv(*make_rows(1))  # Removes more than the seller was asked to confirm.
+    assert (await member.run_feed(accept=True)).outcome is FeedRunStatus.NEEDS_CONFIRMATION
+    assert len(member.stock()) == 10
+    assert (await member.run_feed(accept=True)).outcome is FeedRunStatus.PUBLISHED
+    assert len(member.stock()) == 1
+    assert member.context.database.read(founding.show_status, member.context)[0]["notes"] == []
+
+
+async def test_nothing_is_removed_after_invalid_rows(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(10)))
+    await member.run_feed()
+    member.write_csv(*make_rows(8), "a008,,1.00,1")
+    run = await member.run_feed()
+    assert (run.outcome, run.bad, run.gone) == (FeedRunStatus.UNCHANGED, 1, 0)
+    assert "row 10: " in run.bad_rows[0]
+    assert "mend them in the source" in run.trouble
+    assert len(member.stock()) == 10
+
+
+def test_small_changes_need_no_confirmation() -> None:
+    assert not safety_checks.check_impact(safety_checks.FeedImpact(before=4, read=2, gone=2))
+    assert safety_checks.check_impact(safety_checks.FeedImpact(before=1, read=1, gone=1))
+    assert not safety_checks.check_impact(safety_checks.FeedImpact(read=5))
+
+
+# Scheduling
+
+
+async def test_file_is_read_once_it_stops_changing(member: FeedHarness) -> None:
+    path = member.write_csv(*make_rows(3))
+    member.add_feed(path)
+
+    async def tick_and_count() -> int:
+        await member.tick(6)
+        return len(member.stock())
+
+    assert [await tick_and_count(), await tick_and_count()] == [0, 3]
+    with path.open("a") as file:  # Simulate an export that is written row by row.
+        for number in range(3, 6):
+            file.write(f"a{number:03d},Article,10.00,1\n")
+            file.flush()
+            assert await tick_and_count() == 3
+    assert [await tick_and_count(), await tick_and_count()] == [6, 6]
+    assert [run["cause"] for run in member.run_log()] == ["change", "change"]
+
+
+async def test_partial_file_is_read_without_stability_check(member: FeedHarness) -> None:
+    """Control for the previous test."""
+    path = member.write_csv(*make_rows(3))
+    member.add_feed(path)
+    member.scheduler._file_polls["till"] = 0, file_source.get_fingerprint(build_feed_config("till", str(path)))
+    await member.tick()
+    assert len(member.stock()) == 3
+
+
+async def test_newest_file_in_directory_is_used(member: FeedHarness) -> None:
+    member.write_csv(*make_rows(1), name="monday.csv")
+    member.add_feed(member.directory)
+    assert (await member.run_feed()).new == 1
+    later = member.write_csv(*make_rows(3), name="tuesday.csv")
+    member.write_csv(*make_rows(9), name="wednesday.csv.part")
+    member.write_csv(*make_rows(9), name=".hidden.csv")
+    os.utime(later, ns=(2 * 10**18, 2 * 10**18))
+    assert (await member.run_feed()).read == 3
+
+
+async def test_url_may_point_to_archive(member: FeedHarness) -> None:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as archive:
+        archive.writestr("export/stock.csv", HEADER + "\n".join(make_rows(3)))
+
+    async def shop(_: web.Request) -> web.Response:
+        return web.Response(body=buffer.getvalue(), content_type="application/zip")
+
+    async with serve_http(shop) as url:
+        member.add_feed(f"{url}/export.zip")
+        assert (await member.run_feed()).new == 3
+
+
+async def test_failures_back_off_exponentially(member: FeedHarness) -> None:
+    path = member.directory / "later.csv"
+    member.add_feed(path)
+    waits = []
+    for _ in range(4):
+        assert (await member.run_feed()).outcome is FeedRunStatus.FAILED
+        shown = member.context.database.read(feed_operations.show_feed_log, member.context, name="till")[0]
+        waits.append((shown["next_ms"] - member.clock.now_us // 1_000) // 1_000)
+    assert waits == [MINUTE_S, 2 * MINUTE_S, 4 * MINUTE_S, 8 * MINUTE_S]
+    assert len(member.run_log()) == 1  # Identical failures share one log entry.
+    (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
+    assert note == f"The feed till does not work: There is no file {path}: check its name and folder."
+    path.write_text("sku,title\nA,Bread\n", "utf-8")
+    assert (await member.run_feed()).outcome is FeedRunStatus.PUBLISHED
+    assert member.context.database.read(founding.show_status, member.context)[0]["notes"] == []
+
+
+async def test_paused_feed_is_not_scheduled(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(3)))
+    member.execute(feed_operations.pause_feed, name="till")
+    for _ in range(3):
+        await member.tick(60)
+    assert member.stock() == {}
+    assert (await member.run_feed()).new == 3
+
+
+async def test_feed_run_and_import_are_mutually_exclusive(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(3)))
+    with import_pipeline.acquire_import_lock(member.context.data_dir):
+        with pytest.raises(NodeError, match="Another import"):
+            await member.run_feed()
+        for _ in range(3):
+            await member.tick(60)  # The scheduler retries later.
+    assert member.run_log() == []
+
+
+# Input validation
+
+
+@pytest.mark.parametrize(
+    ("name", "address", "options", "message"),
+    [
+        ("Till 1", "/x", {}, "cannot be the name of a feed"),
+        ("till", "stock.csv", {}, "Write the whole path"),
+        ("till", "/x", {"kind": "sap"}, "not a kind of feed"),
+        ("till", "/x", {"missing": "burn"}, "remove, sold-out, keep"),
+        ("till", "/x", {"currency": "euro"}, "not a currency code"),
+        ("till", "https://x.example", {"every_s": 5}, "every 60 to"),
+        ("till", "ftp://x.example", {"kind": "url"}, "as a browser shows it"),
+        ("till", "https://me:pass@x.example", {}, "Leave name and password out"),
+        ("till", "http://x.example", {"secret": "a:b"}, "anybody can read the credentials"),
+        ("till", "https://x.example", {"secret": "a\nb"}, "copy them again"),
+    ],
+)
+def test_invalid_feed_settings_are_rejected(
+    member: FeedHarness, name: str, address: str, options: dict[str, str], message: str
+) -> None:
+    with pytest.raises(InvalidInputError, match=message):
+        member.add_feed(address, name=name, **options)
+
+
+async def test_feed_names_are_unique(member: FeedHarness) -> None:
+    member.add_feed("/x")
+    with pytest.raises(InvalidInputError, match="already"):
+        member.add_feed("/y")
+    assert member.add_feed("/y", replaces=True)["address"] == "/y"
+    with pytest.raises(NotFoundError, match="coopnode feed list"):
+        await member.run_feed("other")
+
+
+async def test_webhook_calls_are_coalesced(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(3)))
+    for _ in range(5):
+        member.scheduler.wake("till")
+        await member.tick(1)
+    assert [run["cause"] for run in member.run_log()] == ["push"]
+    await member.tick(10)
+    assert len(member.run_log()) == 2
+
+
+async def test_slow_source_does_not_block_other_feeds(member: FeedHarness) -> None:
+    is_open = asyncio.Event()
+
+    async def shop(_: web.Request) -> web.Response:
+        await is_open.wait()
+        return web.Response(text=HEADER + "slow,Slow,1.00,1\n")
+
+    async with serve_http(shop) as url:
+        member.add_feed(f"{url}/stock.csv", name="a-shop")
+        await member.scheduler.poll()
+        member.add_feed(member.write_csv(*make_rows(3)))
+        assert (await member.run_feed()).new == 3
+        assert member.run_log("a-shop") == []
+        is_open.set()
+        await member.scheduler.wait_idle()
+    assert member.stock()["slow"] == "1"
+
+
+async def test_stock_is_removed_from_dropped_location(member: FeedHarness) -> None:
+    def write_locations(*locations: str) -> None:
+        rows = "".join(f"a,Bread,{location},5\n" for location in locations)
+        (member.directory / "stock.csv").write_text(f"sku,title,location,quantity\n{rows}b,Flour,,1\n", "utf-8")
+
+    def stock_locations() -> list[str]:
+        iter_products = export_operations.InventorySnapshot
+        products = member.context.database.read(lambda tables: list(iter_products(tables, member.context)))
+        return [item.location for item in products[0].stock]
+
+    write_locations("", "north")
+    member.add_feed(member.directory / "stock.csv")
+    for expected in (["", "north"], ["", "south"], [""]):
+        write_locations(*expected)
+        await member.run_feed()
+        assert stock_locations() == expected
+
+
+async def test_confirmation_stays_pending_while_source_is_unchanged(member: FeedHarness) -> None:
+    count = 10
+
+    async def shop(request: web.Request) -> web.Response:
+        tag = f'"{count}"'
+        if request.headers.get("If-None-Match") == tag:
+            return web.Response(status=304)
+        return web.Response(text=HEADER + "\n".join(make_rows(count)), headers={"ETag": tag})
+
+    async with serve_http(shop) as url:
+        member.add_feed(f"{url}/stock.csv")
+        await member.tick()
+        count = 1
+        for _ in range(3):
+            await member.tick(1_000)
+            (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
+            assert "9 of 10 articles are missing at once." in note
+    assert [run["outcome"] for run in member.run_log()] == ["asks", "done"]
+
+
+async def test_feed_removed_during_run_changes_nothing(member: FeedHarness) -> None:
+    async def shop(_: web.Request) -> web.Response:
+        member.remove_feed("till")
+        return web.Response(text=HEADER + "\n".join(make_rows(3)))
+
+    async with serve_http(shop) as url:
+        member.add_feed(f"{url}/stock.csv")
+        assert "removed while it was read" in (await member.run_feed()).trouble
+    assert member.stock() == {}
+    member.add_feed(member.write_csv(*make_rows(3)), name="other")
+    assert (await member.run_feed("other")).new == 3
+
+
+async def test_reimporting_own_export_loses_no_data(member: FeedHarness) -> None:
+    member.add_feed(member.write_csv(*make_rows(3)))
+    await member.run_feed()
+    member.remove_feed("till")
+    path = member.directory / "feed.xml"
+
+    def export(tables: Transaction) -> str:
+        products = export_operations.InventorySnapshot(tables, member.context)
+        return "".join(FORMATS["google"].write(products, export_operations.get_seller_info(tables, member.context)))
+
+    path.write_text(member.context.database.read(export), "utf-8")
+    before = member.stock()
+    member.add_feed(path, "back")
+    assert (await member.run_feed("back")).outcome is FeedRunStatus.UNCHANGED
+    assert member.stock() == before  # Google feeds carry no quantities.

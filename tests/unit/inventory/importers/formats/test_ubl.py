@@ -1,0 +1,57 @@
+"""Tests for the UBL importer."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockLevel, SkippedRow, read_listings
+from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, write_file
+
+
+def test_catalog_is_imported() -> None:
+    assert read_example("ubl-catalogue.xml") == [
+        ImportedListing(
+            "OIL-6",
+            {
+                "title": "Rapeseed oil",
+                "text": "Cold pressed, six bottles of a litre.",
+                "brand": "Valley Oil Mill",
+                "mpn": "RO6",
+                "gtin": "2300000066661",
+                "tags": ["oil"],
+                "unit": "LTR",
+                "pack_milli": 6_000,
+                "price_minor": 5400,
+                "currency": "EUR",
+                "price_steps": [[10, 4950]],
+                "minimum": 2,
+                "tax_bp": 700,
+                "tax_included": False,
+                "picture_urls": ["https://oil.example/oil.jpg"],
+                "attributes": {"Origin": "Our own fields", "UNSPSC": "50151513"},
+            },
+            (ImportedStockLevel(available=True),),
+        )
+    ]
+
+
+def test_deleted_item_is_skipped_and_unnamed_item_invalid(tmp_path: Path) -> None:
+    content = (EXAMPLES / "ubl-catalogue.xml").read_text("utf-8")
+    deleted = content.replace(
+        "<cbc:OrderableIndicator>", "<cbc:ActionCode>Delete</cbc:ActionCode><cbc:OrderableIndicator>"
+    )
+    (skipped,) = read_listings(write_file(tmp_path, "a.xml", deleted))
+    assert isinstance(skipped, SkippedRow)
+    nameless = content.replace("<cbc:Name>Rapeseed oil</cbc:Name>", "")
+    assert list(read_listings(write_file(tmp_path, "b.xml", nameless))) == [BadRow(1, "has no title", 9)]
+
+
+def test_textual_classification_becomes_category(tmp_path: Path) -> None:
+    content = (EXAMPLES / "ubl-catalogue.xml").read_text("utf-8")
+    modified = content.replace('listID="UNSPSC">50151513', 'listID="ZZZ">Food &gt; Oil')
+    (imported,) = read_listings(write_file(tmp_path, "a.xml", modified))
+    assert isinstance(imported, ImportedListing)
+    assert (imported.listing["category"], imported.listing["attributes"]) == (
+        ["Food", "Oil"],
+        {"Origin": "Our own fields"},
+    )

@@ -1,0 +1,55 @@
+"""Tests for converting imported listings to protocol records."""
+
+from __future__ import annotations
+
+import pytest
+
+from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
+from coopnode.protocol.catalog import records
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+
+
+def test_listing_yields_listing_and_stock_records() -> None:
+    imported = ImportedListing(
+        "M8x40",
+        {"title": "Bolt", "price_minor": 12, "currency": "EUR"},
+        (ImportedStockLevel(quantity_milli=2500), ImportedStockLevel("yard", available=True)),
+    )
+    encoded = imported.encode_records(1_700_000_000_000)
+    assert [(collection, key) for collection, key, _ in encoded] == [
+        ("listing", b"M8x40"),
+        ("stock", b"M8x40\0"),
+        ("stock", b"M8x40\0yard"),
+    ]
+    assert [records.decode_record(*record) for record in encoded] == [
+        {"title": "Bolt", "price_minor": 12, "currency": "EUR"},
+        {"said_ms": 1_700_000_000_000, "quantity_milli": 2500},
+        {"said_ms": 1_700_000_000_000, "available": True},
+    ]
+
+
+@pytest.mark.parametrize(
+    ("imported", "reason"),
+    [
+        (ImportedListing("", {"title": "x"}), RejectionReason.RECORD_KEY),
+        (ImportedListing(" a", {"title": "x"}), RejectionReason.RECORD_KEY),
+        (ImportedListing("a" * 65, {"title": "x"}), RejectionReason.RECORD_KEY),
+        (ImportedListing("a", {}), RejectionReason.RECORD_VALUE),
+        (ImportedListing("a", {"title": "x", "price_minor": 1}), RejectionReason.RECORD_VALUE),
+        (ImportedListing("a", {"title": "x"}, (ImportedStockLevel(),)), RejectionReason.RECORD_VALUE),
+        (
+            ImportedListing("a", {"title": "x"}, (ImportedStockLevel("é" * 16, available=True),)),
+            RejectionReason.RECORD_KEY,
+        ),
+    ],
+)
+def test_invalid_listing_is_rejected(imported: ImportedListing, reason: RejectionReason) -> None:
+    with pytest.raises(ProtocolError) as caught:
+        imported.encode_records(0)
+    assert caught.value.reason is reason
+
+
+def test_row_position_is_displayed_but_ignored_in_equality() -> None:
+    assert ImportedListing("a", {"title": "x"}, row=3) == ImportedListing("a", {"title": "x"}, row=4)
+    assert str(BadRow(3, "has no sku")) == "row 3: has no sku"
+    assert str(SkippedRow(3, "hidden", 9)) == "row 3 (line 9): hidden"

@@ -1,0 +1,27 @@
+"""Tests for the compact index from SKU to row number."""
+
+from __future__ import annotations
+
+import tracemalloc
+
+from coopnode.inventory.importers.sku_index import CompactIndex
+
+
+def test_first_value_for_a_key_is_kept() -> None:
+    index = CompactIndex()
+    for number in range(5_000):
+        assert index.add(f"name {number}", number) is None
+    assert index.add("name 7", 9) == 7
+    assert (index.get("name 7"), index.get("name 4999"), index.get("nobody"), len(index)) == (7, 4999, None, 5_000)
+
+
+def test_entry_uses_less_than_50_bytes() -> None:
+    tracemalloc.start()
+    try:
+        index = CompactIndex()
+        for number in range(100_000):
+            index.add(f"name {number}", number)
+        allocated, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert allocated / len(index) < 50

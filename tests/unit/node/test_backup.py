@@ -1,0 +1,298 @@
+"""Tests for backup and restore, including corruption and interruption."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core import high_water_mark, keystore
+from coopnode.core.publisher import PublisherPhase
+from coopnode.governance.members import keys
+from coopnode.node import backup, backup_operations
+from coopnode.node.hosting import archive
+from coopnode.storage import StorageError, snapshot
+from coopnode.storage.image_store import ImageStore, get_image_path
+from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
+
+IMAGE_DIGEST = "0a" * 32
+
+
+@pytest.fixture
+def pair(net: InMemoryCoop) -> InMemoryCoop:
+    """Return a co-op of anna, who has a listing and an image, and bert."""
+    net.create_coop("anna", "bert")
+    net.publish_listings("anna", {"1": "Bread"})
+    image = get_image_path(net.get_data_dir("anna").images / "own", IMAGE_DIGEST)
+    image.parent.mkdir(parents=True)
+    image.write_bytes(b"picture")
+    return net
+
+
+def create_backup(
+    net: InMemoryCoop, name: str = "anna", passphrase: str | None = None, destination: Path | None = None
+) -> Path:
+    """Back up a node while it is open."""
+    net.clock.tick()
+    data_dir = net.get_data_dir(name)
+    with backup.backup_lock(data_dir):
+        core = net[name].context
+        manifest, _ = core.database.read(backup_operations.snapshot_database, core)
+        return backup.write_backup(
+            data_dir, manifest, destination or net.path, make_environment(net.clock, "backup"), passphrase
+        )
+
+
+def restore_backup(
+    net: InMemoryCoop, file: Path, name: str = "anna", passphrase: str | None = None
+) -> backup.RestoreResult:
+    net.clock.tick()
+    return backup.restore_backup(file, passphrase, net.get_data_dir(name), make_environment(net.clock, "restore"))
+
+
+@pytest.mark.parametrize("passphrase", [None, "mill stone"])
+def test_restored_old_backup_catches_up_from_peers(pair: InMemoryCoop, passphrase: str | None) -> None:
+    file = create_backup(pair, passphrase=passphrase)
+    pair.publish_listings("anna", {"2": "Rolls"})
+    assert not pair.get_data_dir("anna").database_copy.exists()
+    assert file.stat().st_mode & 0o077 == 0
+    assert backup.verify_backup(file, passphrase).name == "anna"
+    pair.stop("anna")
+    result = restore_backup(pair, file, passphrase=passphrase)
+    assert result.previous_path is not None
+    assert high_water_mark.load_mark(result.previous_path / "high-water.json") is not None
+    anna = pair.start("anna")
+    assert (anna.get_titles(), anna.phase) == ({"1": "Bread"}, PublisherPhase.WAITING)
+    pair.connect("anna")
+    pair.publish_listings("anna", {"3": "Cake"})
+    assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "2": "Rolls", "3": "Cake"}
+    assert anna.version.epoch == 1
+    assert ImageStore(pair.get_data_dir("anna").images).get_own_image(IMAGE_DIGEST) == b"picture"
+
+
+def test_encrypted_backup_requires_its_passphrase(pair: InMemoryCoop) -> None:
+    file = create_backup(pair, passphrase="mill stone")
+    for wrong in (None, "mill"):
+        with pytest.raises(keystore.WrongPassphraseError):
+            backup.verify_backup(file, wrong)
+    seed = pair["anna"].context.keys.signing_seed
+    assert seed not in file.read_bytes()
+
+
+@pytest.mark.parametrize("passphrase", [None, "mill stone"])
+@pytest.mark.parametrize("where", [30, 300, 0.5, -1])
+def test_corrupt_or_truncated_backup_leaves_node_unchanged(
+    pair: InMemoryCoop, where: float, passphrase: str | None
+) -> None:
+    file = create_backup(pair, passphrase=passphrase)
+    original = file.read_bytes()
+    offset = int(len(original) * where) if 0 < where < 1 else int(where)
+    pair.stop("anna")
+    before = sorted(path.name for path in pair.get_data_dir("anna").path.iterdir())
+    for corrupt in (original[:offset] + bytes([original[offset] ^ 1]) + original[offset:][1:], original[:offset]):
+        file.write_bytes(corrupt)
+        with pytest.raises(NodeError, match=r"damaged|no backup"):
+            restore_backup(pair, file, passphrase=passphrase)
+        assert sorted(path.name for path in pair.get_data_dir("anna").path.iterdir()) == before
+    assert pair.start("anna").get_titles() == {"1": "Bread"}
+
+
+def test_corrupt_database_page_is_detected(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    copy = snapshot.create_snapshot
+
+    def copy_and_corrupt(tables: Any, path: Path) -> None:
+        copy(tables, path)
+        data = bytearray(path.read_bytes())
+        data[4096 * 3 : 4096 * 4] = bytes(4096)
+        path.write_bytes(data)
+
+    monkeypatch.setattr(snapshot, "create_snapshot", copy_and_corrupt)
+    with pytest.raises(StorageError, match="Take another backup"):
+        backup.verify_backup(create_backup(pair), None)
+
+
+class SimulatedCrash(BaseException):
+    """Simulates the machine stopping at this point."""
+
+
+@pytest.fixture
+def renames(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
+    """Yield a list; crash after as many renames as its first element says."""
+    remaining: list[int] = []
+    rename = Path.rename
+
+    def rename_or_crash(path: Path, target: Path) -> Path:
+        if remaining:
+            remaining[0] -= 1
+            if remaining[0] < 0:
+                raise SimulatedCrash
+        return rename(path, target)
+
+    monkeypatch.setattr(Path, "rename", rename_or_crash)
+    yield remaining
+    remaining.clear()
+
+
+def test_interrupted_restore_leaves_old_or_new_node(pair: InMemoryCoop, renames: list[int]) -> None:
+    file = create_backup(pair)
+    pair.publish_listings("anna", {"1": "Old bread"})
+    pair.stop("anna")
+    for number in range(100):
+        renames[:] = [number]
+        try:
+            restore_backup(pair, file)
+        except SimulatedCrash:
+            assert pair.get_data_dir("anna").is_restoring
+            renames.clear()
+        else:
+            break
+        finally:
+            renames.clear()
+        anna = pair.start("anna")
+        assert anna.get_titles() == {"1": "Bread"}
+        pair.stop("anna")
+    assert number > 5, "it has stopped in many places"
+
+
+def test_failed_restore_keeps_old_node(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    file = create_backup(pair)
+    pair.publish_listings("anna", {"1": "Later"})
+    pair.stop("anna")
+
+    def raise_disk_full(*_: Any) -> None:
+        raise OSError(28, "No space left on device")
+
+    monkeypatch.setattr(DataDirectory, "commit_restore", raise_disk_full)
+    with pytest.raises(OSError, match="No space"):
+        restore_backup(pair, file)
+    assert not pair.get_data_dir("anna").incoming.exists()
+    assert pair.start("anna").get_titles() == {"1": "Later"}
+
+
+def test_restore_keeps_images_added_after_backup(pair: InMemoryCoop) -> None:
+    """Peers return the newer listings, but only this node has their images."""
+    file = create_backup(pair)
+    later = get_image_path(pair.get_data_dir("anna").images / "own", "0b" * 32)
+    later.parent.mkdir()
+    later.write_bytes(b"later")
+    pair.stop("anna")
+    before = restore_backup(pair, file).previous_path
+    store = ImageStore(pair.get_data_dir("anna").images)
+    assert (store.get_own_image(IMAGE_DIGEST), store.get_own_image("0b" * 32)) == (b"picture", b"later")
+    assert before is not None
+    assert ImageStore(before / "pictures").get_own_image("0b" * 32) == b"later"
+
+
+def test_image_deleted_during_backup_is_skipped(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    list_images = archive.find_own_images
+
+    def list_and_delete(data_dir: DataDirectory) -> dict[str, Path]:
+        images = list_images(data_dir)
+        for path in images.values():
+            path.unlink()
+        return images
+
+    monkeypatch.setattr(archive, "find_own_images", list_and_delete)
+    assert backup.verify_backup(create_backup(pair), None).name == "anna"
+
+
+def test_interrupted_backup_keeps_only_older_backups(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    first = create_backup(pair)
+    monkeypatch.setattr(os, "fsync", lambda _: (_ for _ in ()).throw(OSError(28, "No space left on device")))
+    with pytest.raises(OSError, match="No space"):
+        create_backup(pair)
+    monkeypatch.undo()
+    assert sorted(pair.path.glob("coopnode-*")) == [first]
+    assert backup.verify_backup(first, None).member == pair["anna"].member_id.hex()
+
+
+@pytest.fixture
+def synced(monkeypatch: pytest.MonkeyPatch) -> list[Path]:
+    """Return a list that records each fsynced path in order."""
+    paths = list[Path]()
+    monkeypatch.setattr(os, "fsync", lambda descriptor: paths.append(Path(f"/proc/self/fd/{descriptor}").readlink()))
+    return paths
+
+
+def test_backup_file_and_directory_are_synced(pair: InMemoryCoop, synced: list[Path]) -> None:
+    """Older backups are deleted afterwards, so a power failure must not lose this one."""
+    file = create_backup(pair)
+    assert synced[-2:] == [file.with_name(file.name + ".part"), pair.path]
+
+
+def test_replaced_node_is_synced_after_being_moved_aside(pair: InMemoryCoop, synced: list[Path]) -> None:
+    file = create_backup(pair)
+    pair.stop("anna")
+    before = restore_backup(pair, file).previous_path
+    assert before is not None
+    assert synced[synced.index(before) + 1] == pair.get_data_dir("anna").path, "before it is gone from its place"
+
+
+def test_pruning_keeps_latest_backups_and_unrelated_files(pair: InMemoryCoop) -> None:
+    directory = pair.path / "backups"
+    directory.mkdir()
+    other = create_backup(pair, "bert", destination=directory)
+    (directory / "letter.backup").write_text("mine")
+    files = [create_backup(pair, destination=directory)]
+    files[0].with_name(files[0].name + ".part").write_text("of a backup that was killed")
+    files += [create_backup(pair, destination=directory) for _ in range(3)]
+    assert backup.prune_backups(files[-1], 2) == files[1::-1]
+    assert set(directory.iterdir()) == {other, directory / "letter.backup", *files[2:]}
+
+
+def test_existing_file_and_concurrent_backup_are_rejected(pair: InMemoryCoop) -> None:
+    file = create_backup(pair)
+    with pytest.raises(InvalidInputError, match="exists already"):
+        create_backup(pair, destination=file)
+    with backup.backup_lock(pair.get_data_dir("anna")), pytest.raises(NodeError, match="Another backup"):
+        create_backup(pair)
+
+
+def test_restore_keeps_newer_keys(pair: InMemoryCoop) -> None:
+    file = create_backup(pair)
+    pair.run_operation("anna", keys.rotate_keys)
+    pair.stop("anna")
+    assert restore_backup(pair, file).kept_existing_keys
+    anna = pair.start("anna")
+    pair.connect("anna")
+    pair.publish_listings("anna", {"2": "Rolls"})
+    assert pair["bert"].get_titles(anna) == {"1": "Bread", "2": "Rolls"}
+
+
+def test_backup_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) -> None:
+    """The newer keys are lost with the machine, but the rotation key is unchanged and still valid."""
+    file = create_backup(pair)
+    pair.run_operation("anna", keys.rotate_keys)
+    pair.publish_listings("anna", {"2": "Rolls"})
+    pair.stop("anna")
+    pair.get_data_dir("anna").path.rename(pair.path / "lost")
+    assert not restore_backup(pair, file).kept_existing_keys
+    anna = pair.start("anna")
+    pair.connect("anna")
+    assert anna.phase is PublisherPhase.HALTED
+    pair.run_operation("anna", keys.rotate_keys)
+    pair.connect("anna")
+    pair.publish_listings("anna", {"3": "Cake"})
+    assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "2": "Rolls", "3": "Cake"}
+
+
+def test_backup_from_before_recovery_needs_new_recovery_key(pair: InMemoryCoop) -> None:
+    recovery_key = keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes("keys of anna"))[1])
+    file = create_backup(pair)
+    recovery_key = pair.run_operation("anna", keys.rotate_keys, recovery=recovery_key)["recovery"]
+    pair.stop("anna")
+    pair.get_data_dir("anna").path.rename(pair.path / "lost")
+    restore_backup(pair, file)
+    anna = pair.start("anna")
+    pair.connect("anna")
+    with pytest.raises(NodeError, match="have no say any more"):
+        pair.run_operation("anna", keys.rotate_keys)
+    pair.run_operation("anna", keys.rotate_keys, recovery=recovery_key)
+    pair.connect("anna")
+    pair.publish_listings("anna", {"2": "Rolls"})
+    assert pair["bert"].get_titles(anna) == {"1": "Bread", "2": "Rolls"}

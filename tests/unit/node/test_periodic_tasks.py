@@ -1,0 +1,82 @@
+"""Tests for periodic tasks: treasury totals and countersignatures."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.core.context import NodeContext
+from coopnode.node import periodic_tasks
+from coopnode.storage import StorageUnavailableError
+from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.treasury.test_reports import buy_flour, publish_all_accounts
+from tests.unit.treasury.test_reports import post as post
+
+
+class StopLoopError(Exception):
+    """Breaks out of an infinite loop."""
+
+
+class FakeTaskHost:
+    """The part of a node that the periodic tasks use."""
+
+    def __init__(self, core: NodeContext) -> None:
+        self.context = core
+        self.action_count = 0
+
+    async def write_without_sync(self, function: Any) -> int:
+        return int(self.context.database.write(function))
+
+    async def run_action(self, action: Any) -> Any:
+        self.action_count += 1
+        return self.context.database.write(action)[0]
+
+
+async def test_totals_are_stored_in_background(post: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
+    buy_flour(post, "cara", 3)
+    publish_all_accounts(post)
+    monkeypatch.setattr(periodic_tasks, "MAX_MEMBERS_PER_BATCH", 1)
+    host, waits = FakeTaskHost(post.net["bert"].context), list[float]()
+
+    async def sleep(seconds: float) -> None:
+        waits.append(seconds)
+        if len(waits) == 4:
+            raise StopLoopError
+
+    with pytest.raises(StopLoopError):
+        await periodic_tasks.run_periodic_tasks(host, sleep)
+    assert waits == [periodic_tasks.BUSY_INTERVAL_S] * 2 + [periodic_tasks.IDLE_INTERVAL_S] * 2, (
+        "one member at a time, then it rests"
+    )
+    assert host.action_count == 1
+    membership = host.context.require_membership()
+
+    def count_stored(tables: Any) -> tuple[int, int]:
+        return len(tables.treasury_totals.roots()), len(
+            LedgerSnapshot(tables, membership).reconcile(AccountingPeriod(0, 999_912)).totals
+        )
+
+    assert host.context.database.read(count_stored) == (3, 3)
+
+
+async def test_loop_survives_all_errors_except_disk_errors(
+    post: FakeTransport, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host, waits, errors = (
+        FakeTaskHost(post.net["bert"].context),
+        list[float](),
+        [OverflowError("too large"), StorageUnavailableError("full")],
+    )
+
+    async def fail(_: Any) -> int:
+        raise errors.pop(0)
+
+    async def sleep(seconds: float) -> None:
+        waits.append(seconds)
+
+    monkeypatch.setattr(host, "write_without_sync", fail)
+    with pytest.raises(StorageUnavailableError):
+        await periodic_tasks.run_periodic_tasks(host, sleep)
+    assert waits == [periodic_tasks.IDLE_INTERVAL_S]

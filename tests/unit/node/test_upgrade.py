@@ -1,0 +1,123 @@
+"""Tests for the automatic backup made before an upgrade."""
+
+from __future__ import annotations
+
+import errno
+import os
+import shutil
+import sqlite3
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common import config
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.core import context, keystore
+from coopnode.node import backup, upgrade
+from coopnode.storage import StorageError, open_database
+from coopnode.storage.image_store import ImageStore
+from tests.unit.storage.test_versions import create_old_database, read_applied_migrations
+
+
+@pytest.fixture
+def data_dir(tmp_path: Path) -> DataDirectory:
+    """Return a data directory as an earlier version left it, with one image."""
+    directory = DataDirectory(tmp_path / "home")
+    directory.create()
+    keystore.save_keys(directory.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
+    config.save_config(directory.config, config.NodeConfig(name="Mill"))
+    (directory.images / "own").mkdir(parents=True)
+    (directory.images / "own" / ("0a" * 32)).write_bytes(b"picture")
+    create_old_database(directory.database)
+    return directory
+
+
+def back_up(directory: DataDirectory, passphrase: str | None = None) -> str:
+    return upgrade.backup_before_upgrade(directory, passphrase, Environment())
+
+
+def test_pre_upgrade_backup_holds_the_earlier_version(data_dir: DataDirectory, tmp_path: Path) -> None:
+    before = read_applied_migrations(data_dir.database)
+    message = back_up(data_dir)
+    (copy,) = upgrade.list_upgrade_backups(data_dir)
+    assert f"coopnode restore {copy}" in message
+    assert copy.stat().st_mode & 0o077 == 0
+    assert backup.verify_backup(copy, None).name == "Mill"
+    assert back_up(data_dir) == message, "an upgrade that did not get to its end makes no second copy"
+
+    open_database(data_dir.database).close()
+    assert back_up(data_dir) == "", "there is nothing left to take over"
+    extracted = DataDirectory(tmp_path / "taken")
+    extracted.create()
+    backup._extract_backup(copy, None, extracted)
+    assert read_applied_migrations(extracted.database) == before
+    assert [image.path.read_bytes() for image in ImageStore(extracted.images).iter_own_images()] == [b"picture"]
+
+
+def test_only_latest_pre_upgrade_backup_is_kept(data_dir: DataDirectory) -> None:
+    back_up(data_dir)
+    (first,) = upgrade.list_upgrade_backups(data_dir)
+    (data_dir.path / f"{upgrade.UPGRADE_BACKUP_PREFIX}0.backup.part").touch()
+    connection = sqlite3.connect(data_dir.database)
+    connection.execute("INSERT INTO meta (name, value) VALUES ('later', x'02')")
+    connection.commit()
+    connection.close()
+    os.utime(data_dir.database)
+    back_up(data_dir)
+    (second,) = upgrade.list_upgrade_backups(data_dir)
+    assert second != first
+    assert not list(data_dir.path.glob("*.part"))
+
+
+def test_full_disk_gives_warning_instead_of_backup(data_dir: DataDirectory, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 1_000_000)
+    assert "No copy of it was kept: the disk has no room for it (67 MB are missing)" in back_up(data_dir)
+
+    def raise_disk_full(*_: Any) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.undo()
+    monkeypatch.setattr(backup, "write_backup", raise_disk_full)
+    monkeypatch.setattr(os, "link", raise_disk_full)  # also disable hard links
+    monkeypatch.setattr(shutil, "copyfile", lambda source, target: Path(target).write_bytes(Path(source).read_bytes()))
+    assert "No copy of it was kept: the disk did not take it" in back_up(data_dir)
+    assert not data_dir.database_copy.exists()
+    assert not upgrade.list_upgrade_backups(data_dir)
+
+
+def test_older_version_suggests_restoring_the_backup(data_dir: DataDirectory) -> None:
+    back_up(data_dir)
+    open_database(data_dir.database).close()
+    connection = sqlite3.connect(data_dir.database)
+    connection.execute("UPDATE _sqlite_migrations SET name = 'm999_later' WHERE name = 'm018_bills'")
+    connection.commit()
+    connection.close()
+    with pytest.raises(StorageError, match=r"nothing was changed\. Or go back .*: coopnode restore .*\.backup$"):
+        back_up(data_dir)
+
+
+def test_unreadable_database_is_not_backed_up(data_dir: DataDirectory) -> None:
+    data_dir.database.write_bytes(b"no database at all" * 1_000)
+    assert back_up(data_dir) == ""
+    data_dir.database.unlink()
+    assert back_up(data_dir) == ""
+
+
+def test_version_change_resets_peer_cursors(data_dir: DataDirectory, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Items rejected by the previous version may be valid for this one."""
+    peer = bytes(20)
+
+    def start_and_check_cursor() -> bool:
+        """Open the node as at startup and return whether it has a cursor for the peer."""
+        opened, lock = context.open_context(data_dir, Environment(), None)
+        has_cursor = opened.database.read(lambda tables: tables.peers.get_cursor(peer)) is not None
+        opened.database.write(lambda tables: tables.peers.set_cursor(peer, bytes(8), 7))
+        opened.database.close()
+        lock.release()
+        return has_cursor
+
+    assert [start_and_check_cursor(), start_and_check_cursor()] == [False, True]
+    monkeypatch.setattr(context, "__version__", "77.1.0")
+    assert [start_and_check_cursor(), start_and_check_cursor()] == [False, True]

@@ -1,0 +1,65 @@
+"""Tests for the delivery loop against a misbehaving relay."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, TypeVar
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.p2p.messaging.delivery import MessageDeliveryService
+from coopnode.p2p.messaging.transport import RELAY_FETCH_PATH, MessageTransport
+from coopnode.protocol.messaging import envelopes
+from coopnode.storage import Transaction
+from coopnode.storage.tables.peers import PeerAddressRow
+from tests.unit.p2p.messaging import builders
+from tests.unit.sales.order_environment import OrderEnvironment
+
+T = TypeVar("T")
+
+
+class FakeHost:
+    """A node without threads or peer connections."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self.context = context
+
+    def get_connections(self) -> Mapping[bytes, Any]:
+        return {}
+
+    async def read(self, function: Callable[..., T], *args: Any, **kwargs: Any) -> T:
+        return self.context.database.read(function, *args, **kwargs)
+
+    async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
+        return self.context.write(action)[0]
+
+    async def write_without_sync(self, function: Callable[[Transaction], T]) -> T:
+        return self.context.write(function)
+
+
+class RepeatingRelayClient(MessageTransport):
+    """Simulates a relay that returns the same envelopes forever."""
+
+    def __init__(self, posted: list[bytes]) -> None:
+        super().__init__("")
+        self.posted = posted
+        self.calls = 0
+
+    async def post(self, addresses: Iterable[PeerAddressRow], path: str, body: bytes, *, wait_s: float = 0) -> bytes:
+        assert path == RELAY_FETCH_PATH, "only calls are made here"
+        self.calls += 1
+        if self.calls > 100:
+            raise asyncio.CancelledError
+        return envelopes.encode_packet_batch(self.posted)
+
+
+async def test_fetch_stops_when_relay_repeats_a_message(market: OrderEnvironment) -> None:
+    anna, bert = market.net["anna"], market.net["bert"]
+    body = {"step": "ask", "items": [["flour", 1]]}
+    message = builders.make_message(bert, anna, bytes(16), body)
+    client = RepeatingRelayClient([builders.make_envelope(message, bert, anna)])
+    delivery = MessageDeliveryService(FakeHost(anna.context), client)
+    assert not await delivery._fetch_from_relay(bert.member_id, (), 0)
+    assert client.calls == 2
+    assert market.list_orders("anna")["total"] == 1

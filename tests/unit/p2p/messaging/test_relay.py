@@ -1,0 +1,184 @@
+"""Tests for relaying to offline members, including full, lossy and dishonest relays."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.p2p.messaging import outbox, receipts, relay
+from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, RELAY_RESEND_ATTEMPTS
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.limits import RELAY_RETENTION_MS
+from coopnode.protocol.messaging import envelopes
+from coopnode.storage.tables.messages import OutboxEntry
+from tests.support.members import InMemoryCoop, MemberNode
+from tests.unit.p2p.messaging.builders import make_envelope, make_message
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+
+QUOTE_REQUEST = {"step": "ask", "items": [["flour", 1]]}
+
+
+@pytest.fixture
+def transport(tmp_path: Path) -> Iterator[FakeTransport]:
+    """Set up three members. Cora is the relay for Anna's messages to Bert."""
+    net = InMemoryCoop(tmp_path)
+    net.create_coop("anna", "bert", "cora")
+    fake = FakeTransport(net)
+    fake.publish_contacts()
+    yield fake
+    net.close()
+
+
+def queue_message(transport: FakeTransport, author: str = "anna", text: str = "x") -> bytes:
+    """Queue a message for Bert and return its ID."""
+    context, bert = transport.net[author].context, transport.net["bert"].member_id
+    message = make_message(
+        transport.net[author], transport.net["bert"], context.env.random_bytes(16), QUOTE_REQUEST | {"text": text}
+    )
+
+    def enqueue(tables: object) -> None:
+        tables.messages.put(
+            message.thread_id, message.author, 0, message.message_id, message.signed.to_bytes(), None, 0
+        )  # type: ignore[attr-defined]
+        tables.messages.send(message.message_id, bert, context.env.now_ms())  # type: ignore[attr-defined]
+
+    context.write(enqueue)
+    return message.message_id
+
+
+def pending_messages(transport: FakeTransport) -> list[OutboxEntry]:
+    return transport.net["anna"].context.database.read(lambda tables: tables.messages.list_unacknowledged())
+
+
+def relayed_size(shop: MemberNode) -> int:
+    return shop.context.database.read(lambda tables: tables.relay.get_size_bytes())
+
+
+def is_delivered(transport: FakeTransport, message_id: bytes) -> bool:
+    return transport.net["bert"].context.database.read(lambda tables: tables.messages.get(message_id)) is not None
+
+
+def test_relay_stores_message_until_fetched(transport: FakeTransport) -> None:
+    transport.net.offline.add("bert")
+    message_id = queue_message(transport)
+    transport.deliver_from("anna")
+    assert [entry.relay_count for entry in pending_messages(transport)] == [1], (
+        "a relay's word does not end the waiting"
+    )
+    transport.net.offline = {"anna"}  # Sender and recipient are never online together.
+    assert transport.fetch_from_relay("bert", "cora") == 1
+    assert is_delivered(transport, message_id)
+    assert relayed_size(transport.net["cora"]) == 0
+    transport.net.offline.clear()
+    transport.deliver_all()
+    assert pending_messages(transport) == []
+
+
+def test_lossy_relay_delays_but_does_not_lose_message(transport: FakeTransport) -> None:
+    transport.net.offline.add("bert")
+    message_id = queue_message(transport)
+    transport.deliver_from("anna")
+    transport.net["cora"].context.write(lambda tables: tables.relay.delete_before(2**62))
+    assert transport.fetch_from_relay("bert", "cora") == 0
+    transport.net.clock.tick(MAX_BACKOFF_MS / 60_000)
+    transport.net.offline.clear()
+    transport.deliver_all()
+    assert is_delivered(transport, message_id)
+    assert pending_messages(transport) == []
+
+
+def test_message_is_resent_to_relay_after_a_day(transport: FakeTransport) -> None:
+    transport.net.offline.add("bert")
+    queue_message(transport)
+    hours = 0
+    while relayed_size(transport.net["cora"]) == 0 or hours == 0:
+        for _ in range(6):
+            transport.deliver_from("anna")
+            transport.net.clock.tick(MAX_BACKOFF_MS / 60_000)
+        if hours == 0:
+            transport.net["cora"].context.write(lambda tables: tables.relay.delete_before(2**62))
+        hours += 1
+    assert 20 < hours < 30, f"{RELAY_RESEND_ATTEMPTS} of the longest waits"
+
+
+def test_only_recipient_receipt_clears_outbox(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Cora forges a receipt for a message to Bert."""
+    context = transport.net["anna"].context
+
+    def pending_after_forged_receipt() -> int:
+        (batch,) = context.database.read(outbox.build_due_batches, context, ())
+        (load,) = batch.envelopes
+        adversary = transport.net["cora"].context
+        forged = adversary.write(receipts.sign_receipt, adversary, load.entry.message_id, context.member_id, 0)
+        context.write(outbox.record_delivery_results, context, batch, [(envelopes.RECEIVED, forged)])
+        return len(pending_messages(transport))
+
+    queue_message(transport)
+    assert pending_after_forged_receipt() == 1
+    assert "receipt" in pending_messages(transport)[0].last_error
+    transport.net.clock.tick(1)
+    monkeypatch.setattr(receipts, "verify_receipt", lambda *_, **__: None)
+    assert pending_after_forged_receipt() == 0, "without the check the letter would be lost"
+
+
+def test_full_relay_rejects_and_message_stays_queued(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(relay, "MAX_BYTES_PER_SENDER", 1_000)
+    transport.net.offline.add("bert")
+    first, second = queue_message(transport), queue_message(transport)
+    transport.deliver_from("anna")
+    assert sorted(entry.relay_count for entry in pending_messages(transport)) == [0, 1]
+    assert transport.net["cora"].get_rejections()[RejectionReason.QUOTA] == 1
+    transport.net.offline.clear()
+    transport.net.clock.tick(1)
+    transport.deliver_all()
+    assert is_delivered(transport, first)
+    assert is_delivered(transport, second)
+
+
+def test_relay_accepts_both_messages_within_quota(transport: FakeTransport) -> None:
+    """Control for the previous test."""
+    transport.net.offline.add("bert")
+    queue_message(transport)
+    queue_message(transport)
+    transport.deliver_from("anna")
+    assert [entry.relay_count for entry in pending_messages(transport)] == [1, 1]
+
+
+def test_relay_serves_only_members_that_chose_it(transport: FakeTransport) -> None:
+    net = transport.net
+    net.create_member("dora")
+    net.join("dora", net.create_invitation("anna"))
+    net.sync_blocks()
+    net.connect("dora")
+    message = make_message(net["anna"], net["bert"], bytes(16), QUOTE_REQUEST)
+    ((result, _),) = transport.receive("dora", [make_envelope(message, net["anna"], net["bert"])])
+    assert result == RejectionReason.NOT_FOR_US
+
+
+def test_unfetched_message_expires(transport: FakeTransport) -> None:
+    transport.net.offline.add("bert")
+    queue_message(transport)
+    transport.deliver_from("anna")
+    transport.net.clock.tick(RELAY_RETENTION_MS / 60_000 + 1)
+    assert transport.fetch_from_relay("bert", "cora") == 0
+
+
+def test_fetch_request_with_wrong_signer_is_rejected(transport: FakeTransport) -> None:
+    """The endpoint relies on this signature check."""
+    bert, cora = transport.net["bert"].context, transport.net["cora"].context
+    membership = cora.require_membership()
+    call = envelopes.sign_packet(
+        envelopes.FETCH,
+        member_id=bert.member_id,
+        epoch=0,
+        recipient_id=cora.member_id,
+        coop_id=membership.coop_id,
+        seed=cora.keys.signing_seed,
+        done=b"",
+    )
+    identity = membership.get_identity(bert.member_id)
+    assert identity is not None
+    with pytest.raises(ProtocolError, match="signature"):
+        envelopes.verify_packet(call, membership.coop_id, identity)

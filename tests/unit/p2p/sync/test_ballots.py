@@ -1,0 +1,72 @@
+"""Tests for fetching archived ballots from peers: only those committed in a block are accepted."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Any, cast
+
+import pytest
+
+from coopnode.governance import audit
+from coopnode.p2p.query_forwarding import ForwardingHost, QueryForwarder
+from coopnode.p2p.sync.ballots import fetch_ballots
+from coopnode.protocol.encoding import encode
+from coopnode.web.api import peer_bootstrap
+from tests.support.members import InMemoryCoop, MemberNode
+from tests.support.voting import run_poll, sync_all
+
+FIVE = ("anna", "bert", "cora", "dora", "emil")
+
+
+class FakeBallotFetcher:
+    """Stands in for a node and its forwarder, querying another in-process node."""
+
+    def __init__(self, own: MemberNode, other: MemberNode, spoil: Callable[[list[Any]], Any]) -> None:
+        self._own, self._other, self._tamper = own, other, spoil
+
+    async def iter_fetchers(self) -> AsyncIterator[Callable[[str], Awaitable[bytes | None]]]:
+        yield self._fetch
+
+    async def _fetch(self, path: str) -> bytes | None:
+        poll, _, after = path.rpartition("/")[2].partition("?after=")
+        response = self._other.context.database.read(
+            peer_bootstrap._read_ballots, bytes.fromhex(poll), bytes.fromhex(after)
+        )
+        return encode(self._tamper(response))
+
+    async def write(self, function: Callable[..., Any], *args: Any) -> Any:
+        return self._own.context.write(function, *args)
+
+
+@pytest.mark.parametrize(
+    ("spoil", "is_kept"),
+    [
+        (lambda answer: answer, True),
+        (lambda answer: [answer[0], answer[1][1:]], False),
+        (lambda answer: [answer[0], answer[1][::-1]], False),
+        (lambda answer: [answer[0], [bytes(70)]], False),
+        (lambda answer: "no", False),
+    ],
+)
+def test_new_member_recounts_with_fetched_ballots(net: InMemoryCoop, spoil: Any, is_kept: bool) -> None:
+    net.create_coop(*FIVE)
+    net.offline = {"emil"}
+    run_poll(net, {"anna": "yes", "bert": "no", "cora": "yes"})
+    net.offline = set()
+    sync_all(net)
+    emil = net["emil"]
+    report = emil.context.database.read(audit.audit_chain, emil.context)
+    ((_, poll_id, root),) = report.unverified
+    fetcher: Any = FakeBallotFetcher(emil, net["anna"], spoil)
+    assert (
+        asyncio.run(fetch_ballots(cast(ForwardingHost, fetcher), cast(QueryForwarder, fetcher), poll_id, root))
+        is is_kept
+    )
+    report = emil.context.database.read(audit.audit_chain, emil.context)
+    assert (report.recounted, len(report.unverified), report.faults) == ((1, 0, []) if is_kept else (0, 1, []))
+
+
+def test_ballots_are_fetched_in_batches(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(peer_bootstrap, "MAX_ITEMS", 2)
+    test_new_member_recounts_with_fetched_ballots(net, lambda response: response, True)

@@ -1,0 +1,329 @@
+"""Tests for the dialer's address policy and rate limits."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from types import SimpleNamespace
+from typing import cast
+
+import pytest
+import pytest_asyncio
+from aiohttp import web
+
+from coopnode.node import runtime
+from coopnode.p2p import dialer as p2p_dialer
+from coopnode.p2p.connection import PeerConnection, PeerSocket
+from coopnode.p2p.dialer import PeerDialer
+from coopnode.p2p.service import GossipService
+from coopnode.protocol.governance import statements
+from coopnode.protocol.p2p.items import ItemKind
+from coopnode.protocol.p2p.overlay import OverlayConnection
+from coopnode.protocol.p2p.session import SessionRole
+from tests.support.members import InMemoryCoop, MemberNode, create_data_dir, sign_statement
+from tests.support.network import CanaryServer, run_canary, run_cluster, wait_until
+
+PUBLIC_URL = "https://shop.example"
+LOOPBACK_URL = "http://127.0.0.1:8420"
+EVIL_HOST = "evil.example"
+
+
+@dataclass
+class FakeGossipService:
+    """Records each opened WebSocket and reports `peer` as the remote member."""
+
+    peer: bytes | None = None
+    opened: list[str] = field(default_factory=list)
+    links: set[PeerConnection] = field(default_factory=set)
+
+    def get_neighbors(self) -> dict[bytes, OverlayConnection]:
+        return {}
+
+    async def run_connection(
+        self, socket: PeerSocket, role: SessionRole, url: str | None, *, visit: bool = False
+    ) -> PeerConnection:
+        self.opened.append(("visit " if visit else "") + (url or ""))
+        await socket.close()
+        return cast(PeerConnection, SimpleNamespace(peer=self.peer, url=url))
+
+
+@dataclass
+class DialerHarness:
+    """Creates dialers for anna and feeds them other members' contact statements."""
+
+    net: InMemoryCoop
+    gossip: FakeGossipService = field(default_factory=FakeGossipService)
+    dns: dict[str, list[str]] = field(default_factory=dict)
+    lookups: list[str] = field(default_factory=list)
+    created: list[PeerDialer] = field(default_factory=list)
+    revision: int = 10
+
+    @property
+    def anna(self) -> MemberNode:
+        return self.net["anna"]
+
+    def create_dialer(self, own_url: str) -> PeerDialer:
+        instance = PeerDialer(self.anna.context, cast(GossipService, self.gossip), own_url, self._lookup)
+        self.created.append(instance)
+        return instance
+
+    async def _lookup(self, name: str) -> list[str]:
+        self.lookups.append(name)
+        return self.dns[name]
+
+    def announce(self, *endpoints: str, member: str = "bert") -> None:
+        """Deliver a member's contact statement."""
+        self.revision += 1
+        data = sign_statement(
+            self.net[member],
+            statements.CONTACT,
+            revision=self.revision,
+            name=member,
+            endpoints=list(endpoints),
+            relays=[],
+        )
+        (outcome,) = self.anna.ingest(ItemKind.STATEMENT, data)
+        assert outcome.reason is None
+
+    def add_address(self, url: str, source: str) -> None:
+        self.anna.context.write(lambda tables: tables.peers.add_address(url, None, source))
+
+    async def run_dialer(self, dialer: PeerDialer, seconds: float = 0) -> None:
+        """Advance the clock, run the dialer once and wait for its attempts to finish."""
+        self.net.clock.now_us += int(seconds * 1_000_000)
+        dialer.dial_missing_peers()
+        await wait_until(lambda: not dialer._dialing, "for the tries to end")
+
+
+@pytest_asyncio.fixture
+async def harness(net: InMemoryCoop) -> AsyncIterator[DialerHarness]:
+    net.create_coop("anna", "bert", "cora")
+    instance = DialerHarness(net)
+    yield instance
+    for dialer in instance.created:
+        await dialer.stop()
+
+
+@pytest_asyncio.fixture
+async def canary_server() -> AsyncIterator[CanaryServer]:
+    async with run_canary() as server:
+        yield server
+
+
+def via_dns(*addresses: str) -> Callable[[int], tuple[str, dict[str, list[str]]]]:
+    return lambda port: (f"http://{EVIL_HOST}:{port}", {EVIL_HOST: list(addresses)})
+
+
+def via_literal(host: str) -> Callable[[int], tuple[str, dict[str, list[str]]]]:
+    return lambda port: (f"http://{host}:{port}", {})
+
+
+LOOPBACK_DISGUISES = [
+    pytest.param(via_literal("127.0.0.1"), True, id="address"),
+    pytest.param(via_literal("[::ffff:127.0.0.1]"), True, id="mapped"),
+    pytest.param(via_dns("127.0.0.1"), True, id="name"),
+    pytest.param(via_dns("::ffff:127.0.0.1"), True, id="name, mapped"),
+    pytest.param(via_literal("[64:ff9b::7f00:1]"), False, id="nat64"),
+    pytest.param(via_literal("[2002:7f00:1::]"), False, id="6to4"),
+    pytest.param(via_dns("64:ff9b::7f00:1", "2002:7f00:1::1"), False, id="name, nat64 and 6to4"),
+]
+
+
+@pytest.mark.parametrize(("forge", "arrives"), LOOPBACK_DISGUISES)
+async def test_contact_cannot_make_public_node_dial_loopback(
+    harness: DialerHarness,
+    canary_server: CanaryServer,
+    monkeypatch: pytest.MonkeyPatch,
+    forge: Callable[[int], tuple[str, dict[str, list[str]]]],
+    arrives: bool,
+) -> None:
+    monkeypatch.setattr(p2p_dialer, "DIAL_TIMEOUT_S", 0.5)
+    url, names = forge(canary_server.port)
+    harness.dns.update(names)
+    harness.announce(url)
+    guarded = harness.create_dialer(PUBLIC_URL)
+    await harness.run_dialer(guarded)
+    assert canary_server.calls == 0
+    assert [reason.split(":")[0] for reason in guarded.rejections.elements()] == ["contact"]
+    # Control: a node that is itself on loopback does dial, so the canary would have noticed.
+    local = harness.create_dialer(LOOPBACK_URL)
+    await harness.run_dialer(local)
+    assert not local.rejections
+    assert canary_server.calls == (1 if arrives else 0)  # the other addresses are not routable on this machine
+
+
+async def test_legacy_loopback_notations_are_rejected(harness: DialerHarness, canary_server: CanaryServer) -> None:
+    hosts = ("127.1", "2130706433", "0x7f000001", "0177.0.0.1", "127.0.0.1.")
+    harness.announce(*(f"http://{host}:{canary_server.port}" for host in hosts))
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    await harness.run_dialer(dialer)
+    assert (dialer.rejections.total(), canary_server.calls, harness.lookups) == (5, 0, [])
+
+
+@pytest.mark.parametrize("source", ["invitation", "contact"])
+async def test_redirect_is_not_followed(harness: DialerHarness, canary_server: CanaryServer, source: str) -> None:
+    async def redirect(_: web.Request) -> web.Response:
+        raise web.HTTPFound(f"http://127.0.0.1:{canary_server.port}/gossip/v1")
+
+    async with run_canary(redirect) as first:
+        url = f"http://127.0.0.1:{first.port}"
+        if source == "contact":
+            harness.announce(url)
+        else:
+            harness.add_address(url, source)
+        dialer = harness.create_dialer(LOOPBACK_URL if source == "contact" else PUBLIC_URL)
+        await harness.run_dialer(dialer)
+        assert (first.calls, canary_server.calls, dialer.rejections.total()) == (1, 0, 1)
+
+
+async def test_operator_address_stays_allowed_when_member_announces_it(
+    harness: DialerHarness, canary_server: CanaryServer
+) -> None:
+    url = f"http://127.0.0.1:{canary_server.port}"
+    harness.add_address(url, "invitation")
+    harness.add_address(url, "handshake")
+    harness.announce(url)
+    dialer = harness.create_dialer(PUBLIC_URL)
+    await harness.run_dialer(dialer)
+    assert (canary_server.calls, dialer.rejections.total()) == (1, 0)
+
+
+async def test_mdns_address_must_be_on_the_lan(harness: DialerHarness) -> None:
+    harness.add_address("http://8.8.8.8:8420", "zeroconf")
+    harness.add_address("http://169.254.169.254:80", "zeroconf")
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    await harness.run_dialer(dialer)
+    assert sorted(dialer.rejections) == ["zeroconf: 169.254.169.254 is metadata", "zeroconf: 8.8.8.8 is public"]
+
+
+async def test_node_behind_nat_does_not_dial_loopback(harness: DialerHarness, canary_server: CanaryServer) -> None:
+    """The node's URL is the loopback default, but its invitation came from another host."""
+    harness.add_address("http://192.0.2.7.example:22", "invitation")
+    harness.dns["192.0.2.7.example"] = []
+    harness.announce(f"http://127.0.0.1:{canary_server.port}")
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    await harness.run_dialer(dialer)
+    assert (canary_server.calls, dialer.rejections.total()) == (0, 1)
+
+
+async def test_public_node_skips_and_counts_loopback_contacts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """anna announces a public URL and bert 127.0.0.1. He can still dial her."""
+    monkeypatch.setattr(runtime, "TICK_INTERVAL_S", 0.1)
+    create_data_dir(tmp_path / "anna", "anna", port=0, public_url=PUBLIC_URL)
+    async with run_cluster(tmp_path) as cluster:
+        anna, bert = await cluster.create_coop("anna", "bert")
+        await cluster.stop("bert")  # nodes do not dial while they are connected
+        await wait_until(lambda: anna.get_rejections().get("address") == 1, "for the count")
+        bert = await cluster.start("bert")
+        await wait_until(anna.get_open_connections, "for a link")
+        assert [connection.url for connection in anna.get_open_connections()] == [None], "bert has called"
+        assert "address" not in bert.get_rejections()
+        await anna.add_listing("flour", "of anna")
+        await wait_until(lambda: bert.get_roots().get(anna.context.member_id), "for the catalogue")
+
+
+# Rate limits
+
+
+async def test_rejected_address_is_retried_hourly(harness: DialerHarness) -> None:
+    harness.dns[EVIL_HOST] = ["10.0.0.1"]
+    harness.announce(f"http://{EVIL_HOST}:8420")
+    dialer = harness.create_dialer(PUBLIC_URL)
+    for _ in range(59):
+        await harness.run_dialer(dialer, 60)
+    assert (harness.lookups, dialer.rejections.total()) == ([EVIL_HOST], 1)
+    await harness.run_dialer(dialer, 60)
+    await harness.run_dialer(dialer, 60)
+    assert (harness.lookups, dialer.rejections.total()) == ([EVIL_HOST] * 2, 2)
+
+
+async def test_one_dial_attempt_per_member_at_a_time(harness: DialerHarness) -> None:
+    release = asyncio.Event()
+
+    async def slow(_: web.Request) -> web.Response:
+        await release.wait()
+        return web.Response()
+
+    async with run_canary(slow) as first, run_canary(slow) as other:
+        harness.announce(*(f"http://127.0.0.1:{server.port}" for server in (first, other)))
+        dialer = harness.create_dialer(LOOPBACK_URL)
+        for _ in range(3):
+            harness.net.clock.tick(1)
+            dialer.dial_missing_peers()
+            await asyncio.sleep(0.05)
+        assert (first.calls + other.calls, len(dialer._dialing)) == (1, 1)
+        release.set()
+        await wait_until(lambda: not dialer._dialing, "for the try to end")
+        dialer.dial_missing_peers()
+        await wait_until(lambda: not dialer._dialing, "for the other")
+        assert (first.calls, other.calls) == (1, 1)
+
+
+async def test_failed_dials_are_limited_and_rotate_through_addresses(
+    harness: DialerHarness, canary_server: CanaryServer
+) -> None:
+    urls = [f"http://{name}.localhost:{canary_server.port}" for name in "abcdefgh"]
+    harness.dns.update({f"{name}.localhost": ["127.0.0.1"] for name in "abcdefgh"})
+    harness.announce(*urls)
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    for _ in range(50):
+        await harness.run_dialer(dialer, 1)
+    assert (canary_server.calls, harness.lookups) == (4, [f"{name}.localhost" for name in "abcd"])
+    harness.announce(*urls[::-1])  # announcing again does not reset the limit
+    await harness.run_dialer(dialer, 1)
+    assert canary_server.calls == 4
+    for _ in range(30):
+        await harness.run_dialer(dialer, 1)
+    assert sorted(harness.lookups) == [f"{name}.localhost" for name in "abcdefgh"]
+
+
+async def test_dial_limit_is_per_member(harness: DialerHarness, canary_server: CanaryServer) -> None:
+    harness.announce(*(f"http://127.0.0.{number}:{canary_server.port}" for number in range(2, 8)))
+    dialer = harness.create_dialer(LOOPBACK_URL)
+    for _ in range(6):
+        await harness.run_dialer(dialer, 1)
+    before = canary_server.calls
+    harness.announce(f"http://127.0.0.1:{canary_server.port}", member="cora")
+    await harness.run_dialer(dialer, 1)
+    assert canary_server.calls == before + 1
+
+
+async def test_claiming_another_members_address_does_not_block_it(
+    harness: DialerHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """bert announces cora's address. It is still dialed for cora after bert's attempts are used up."""
+    monkeypatch.setattr(p2p_dialer, "FAILURE_WINDOW_MS", 10**9)  # bert's limit never resets in this test
+
+    async def handle_socket(request: web.Request) -> web.StreamResponse:
+        response = web.WebSocketResponse()
+        await response.prepare(request)
+        async for _ in response:
+            pass
+        return response
+
+    harness.gossip.peer = harness.net["cora"].member_id
+    async with run_canary(handle_socket) as cora:
+        url = f"http://127.0.0.1:{cora.port}"
+        harness.announce(url, member="cora")
+        harness.announce(url)
+        dialer = harness.create_dialer(LOOPBACK_URL)
+        for _ in range(12):
+            await harness.run_dialer(dialer, 70)
+        assert len(harness.gossip.opened) == 12
+        assert set(dialer._failures) <= {harness.net["bert"].member_id}
+
+
+async def test_memory_is_bounded_under_changing_addresses(
+    harness: DialerHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(p2p_dialer, "MAX_BLOCKED_ADDRESSES", 20)
+    dialer = harness.create_dialer(PUBLIC_URL)
+    for number in range(10):
+        harness.announce(*(f"http://10.0.{number}.{last}:8420" for last in range(8)))
+        await harness.run_dialer(dialer, 61)
+    assert len(dialer._blocked) == 20
+    assert len(dialer._backoffs) <= 8
+    await harness.run_dialer(dialer, 3600)
+    assert len(dialer._blocked) <= 8

@@ -1,0 +1,51 @@
+"""Tests that joining trusts the inviting node only as far as the chain confirms it."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import aiohttp
+import pytest
+from aiohttp import web
+
+from coopnode.governance.members import founding
+from coopnode.p2p import join
+from coopnode.p2p.join import fetch_chain
+from coopnode.protocol.limits import MAX_NAME_BYTES
+from tests.support.network import run_canary, run_cluster
+
+
+@pytest.mark.parametrize("lies", [True, False])
+async def test_member_name_requests_are_bounded_by_roster(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lies: bool
+) -> None:
+    monkeypatch.setattr(join, "NAMES_PER_REQUEST", 1)
+    request_count = 0
+
+    async def proxy_request(request: web.Request) -> web.Response:
+        nonlocal request_count
+        if "members" in request.path:
+            request_count += 1
+            assert request_count <= 10, "it is asked without end"
+            if lies:
+                name = {"member": f"{request_count:040x}", "name": "nobody"}
+                oversized = {"member": anna.context.member_id.hex(), "name": "long " * 100_000}
+                return web.Response(text=json.dumps({"members": [name, oversized]}))
+        async with aiohttp.ClientSession() as client, client.get(f"{anna.node.url}{request.path_qs}") as response:
+            return web.Response(body=await response.read(), status=response.status)
+
+    async with run_cluster(tmp_path) as cluster, run_canary(proxy_request) as server:
+        anna, bert = await cluster.create_coop("anna", "bert")
+        invited = await anna.run_operation(
+            founding.create_invitation, uses=5, endpoints=[f"http://127.0.0.1:{server.port}"]
+        )
+        newcomer = await cluster.start("cora")
+        names = await fetch_chain(newcomer.context, invited["invitation"])
+        assert request_count == 2
+        if lies:
+            assert {member_id: len(name) for member_id, name in names.items()} == {
+                anna.context.member_id: MAX_NAME_BYTES
+            }
+        else:
+            assert names == {anna.context.member_id: "anna", bert.context.member_id: "bert"}

@@ -1,0 +1,481 @@
+"""Tests for queries forwarded by partial replicas: only verified results are shown."""
+
+from __future__ import annotations
+
+import asyncio
+import gzip
+import json
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+from aiohttp import web
+
+from coopnode.catalog.proofs import RecordProver
+from coopnode.governance.members import founding
+from coopnode.p2p import query_forwarding
+from coopnode.p2p.query_forwarding import ForwardedResult, QueryForwarder, VerifiedListing
+from coopnode.protocol.catalog import head as catalog_head
+from coopnode.protocol.catalog import proof, proved_records, records, trie
+from coopnode.protocol.catalog.head import StreamVersion
+from coopnode.protocol.catalog.proved_records import ProvedRecord
+from coopnode.protocol.catalog.records import LISTING, STOCK
+from coopnode.protocol.crypto import signing
+from coopnode.protocol.limits import MAX_PROVED_BYTES
+from coopnode.storage import Transaction
+from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
+from tests.unit.web.harness import listing_record, stock_record
+
+NAILS = "nails/50 mm"
+
+
+async def get(live_node: LiveNode, path: str, **parameters: Any) -> tuple[int, Any]:
+    url = live_node.node.url + path
+    async with aiohttp.ClientSession() as client, client.get(url, params=parameters) as response:
+        body = await response.read()
+        return response.status, json.loads(body) if "json" in response.content_type else body
+
+
+async def publish(live_node: LiveNode, sku: str, title: str, price: int) -> None:
+    rows = [
+        listing_record(sku, title, price_minor=price, currency="EUR"),
+        stock_record(sku, said_ms=5, quantity_milli=7_000),
+    ]
+
+    def publish_rows(tables: Transaction) -> Any:
+        tables.pending_edits.add(rows)
+        return None, live_node.context.publish(tables)
+
+    await live_node.node.run_action(publish_rows)
+
+
+async def wait_until_searchable(live_node: LiveNode, author: LiveNode) -> None:
+    """Wait until `live_node` can search the catalog of `author`."""
+    await wait_until(lambda: live_node.get_frontier() == author.get_frontier(), "for equal frontiers")
+    if live_node.context.scope.replica == "full":
+        await wait_until(lambda: live_node.get_roots() == author.get_roots(), "for the states")
+    for queried in (live_node, author):  # either may be queried
+        last = await queried.node.read(lambda tables: tables.catalogs.get_last_change_seq())
+        await wait_until(partial(_is_indexed, queried, last), "for the index")
+
+
+def _is_indexed(live_node: LiveNode, last: int) -> bool:
+    return live_node.node.indexer.searchable_seq >= last
+
+
+@asynccontextmanager
+async def run_shops(path: Path, **settings: Any) -> AsyncIterator[tuple[LiveCluster, LiveNode, LiveNode, LiveNode]]:
+    """Run anna (sells nails), bert (a partial replica) and cleo (a full replica)."""
+    async with run_cluster(path) as cluster:
+        anna, bert, cleo = await cluster.create_coop(
+            "anna", "bert", "cleo", settings={"bert": settings or {"replica": "light"}}
+        )
+        await publish(anna, NAILS, "Nails, 50 mm", 250)
+        await publish(anna, "H-1", "Claw hammer", 4_248)
+        await publish(cleo, "S-1", "Steel nails", 999)
+        for live_node in (bert, cleo):
+            await wait_until_searchable(live_node, anna)
+        yield cluster, anna, bert, cleo
+
+
+async def test_light_node_forwards_search(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (_, anna, bert, _):
+        status, result = await get(bert, "/api/v1/listings", q="nails")
+        assert (status, result["total"]) == (200, 2)
+        assert {entry["title"] for entry in result["listings"]} == {"Nails, 50 mm", "Steel nails"}
+        assert all((entry["proved"], entry["behind"]) == (True, False) for entry in result["listings"])
+        assert result["listings"][0]["stock"][0]["quantity"] == "7"
+        assert result["passed_on"]["name"] in ("anna", "cleo")
+        assert (result["passed_on"]["dropped"], result["passed_on"]["behind"]) == (0, 0)
+        assert "keeps no other member's catalogue" in result["note"]
+        assert "That nothing is missing cannot be proved." in result["note"]
+        assert result["coverage"]["replica"] == "light"
+        assert result["coverage"]["not_kept"] == 2
+        # The full node gives the same results, without the forwarding fields.
+        _, full_result = await get(anna, "/api/v1/listings", q="nails")
+        assert full_result["passed_on"] is None
+        assert full_result["note"] == ""
+        plain = [
+            {name: entry[name] for name in full_result["listings"][0] if name != "age_s"}
+            for entry in result["listings"]
+        ]
+        assert {entry["sku"] for entry in plain} == {entry["sku"] for entry in full_result["listings"]}
+        _, local_result = await get(bert, "/api/v1/listings", q="nails", here=1)
+        assert (local_result["total"], local_result["passed_on"]) == (0, None)
+        assert "This is what is here" in local_result["note"]
+
+
+async def test_light_node_forwards_product_comparison(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (_, anna, bert, cleo):
+        await publish(anna, "H-3", "Sledge hammer, 3 kg", 4_500)
+        await publish(cleo, "H-9", "Sledge Hammer 3000 g", 3_900)
+        await wait_until_searchable(anna, cleo)
+        await wait_until(lambda: anna.get_frontier() == bert.get_frontier() == cleo.get_frontier(), "for the new heads")
+        await wait_until(lambda: anna.get_roots() == cleo.get_roots(), "for the hammers")
+        await wait_until_searchable(cleo, anna)
+        query = {"q": "sledge hammer", "price_to": 5_000, "near": "47.0,8.0"}
+        _, result = await get(bert, "/api/v1/products", **query)
+        _, full_result = await get(anna, "/api/v1/products", **query)
+        assert full_result["passed_on"] is None
+        assert result["passed_on"]["name"] in ("anna", "cleo")
+        (product,), (expected,) = result["products"], full_result["products"]
+        for name in ("number", "same_by", "offers", "lowest"):
+            assert product[name] == expected[name], name
+        assert (product["offers"], product["lowest"]["minor"], product["listing"]["proved"]) == (2, 3_900, True)
+        _, offers = await get(bert, f"/api/v1/products/{product['number']}")
+        assert sorted(entry["listing"]["price"]["minor"] for entry in offers["offers"]) == [3_900, 4_500]
+        assert offers["passed_on"] is not None
+        assert (await get(bert, "/api/v1/products/5"))[0] == 404
+        _, local_result = await get(bert, "/api/v1/products", q="hammer", here=1)
+        assert (local_result["products"], local_result["passed_on"]) == ([], None)
+
+
+async def test_product_pagination_works_when_forwarded(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (_, anna, bert, cleo):
+        for number in range(5):
+            await publish(anna, f"B-{number}", f"Hexagon bolt M8 x {number + 20}0 mm", 100 + number)
+        for live_node in (bert, cleo):
+            await wait_until_searchable(live_node, anna)
+        seen, cursor = [], ""
+        for _ in range(4):
+            _, result = await get(bert, "/api/v1/products", q="bolt", limit=2, cursor=cursor)
+            seen += [entry["listing"]["sku"] for entry in result["products"]]
+            cursor = result["cursor"]
+            if not cursor:
+                break
+        assert sorted(seen) == [f"B-{number}" for number in range(5)]
+
+
+async def test_light_node_proves_listing_presence_and_absence(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (_, anna, bert, _):
+        path = f"/api/v1/listings/{anna.context.member_id.hex()}/"
+        status, result = await get(bert, path, sku=NAILS)
+        assert (status, result["title"], result["price"]["minor"], result["proved"]) == (200, "Nails, 50 mm", 250, True)
+        assert result["passed_on"]["name"] == "anna", "the author is asked first"
+        status, problem = await get(bert, path, sku="unheard-of")
+        assert status == 404
+        assert "has proved it" in problem["detail"]
+        status, body = await get(bert, "/api/v1/proved/listing", member=anna.context.member_id.hex(), sku=NAILS)
+        assert status == 200
+        for row in proved_records.decode_proved_records(body).rows:
+            row.verify()
+        status, body = await get(bert, "/api/v1/proved/listings", q="nails")
+        assert len(proved_records.decode_proved_records(body).rows) == 4
+        assert (await get(bert, "/api/v1/proved/listing", member=anna.context.member_id.hex(), sku=NAILS, here=1))[
+            0
+        ] == 404
+
+
+async def test_shop_pages_name_the_source_of_forwarded_results(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (cluster, anna, bert, _):
+        _, page = await get(bert, "/", q="hammer")
+        assert "Claw hammer" in page.decode()
+        assert "was checked here against what its seller has signed" in page.decode()
+        me = anna.context.member_id.hex()
+        _, page = await get(bert, "/", q="", seller=me, price="4000-", sort="price")
+        assert "Claw hammer" in page.decode()
+        assert "Nails" not in page.decode()
+        _, page = await get(bert, "/", q="nails", near="47,8")
+        assert "Nails, 50 mm" not in page.decode(), "where the buyer is, is told to nobody"
+        _, page = await get(bert, f"/listing/{anna.context.member_id.hex()}/H-1")
+        assert "This article comes from the node of anna" in page.decode()
+        await cluster.stop("anna")
+        await cluster.stop("cleo")
+        status, page = await get(bert, f"/listing/{anna.context.member_id.hex()}/H-1")
+        assert status == 503
+        assert "No node that keeps it could be reached now" in page.decode()
+        status, page = await get(bert, "/", q="hammer")
+        assert (status, "This is what is here" in page.decode()) == (200, True)
+
+
+async def test_scoped_node_forwards_only_out_of_scope_queries(tmp_path: Path) -> None:
+    settings = {"replica": "scoped", "replica_members": ("anna",)}
+    async with run_shops(tmp_path, **settings) as (_, anna, bert, cleo):
+        await wait_until(lambda: anna.context.member_id in bert.get_roots(), "for anna's catalogue")
+        path = f"/api/v1/listings/{anna.context.member_id.hex()}/H-1"
+        await wait_until(lambda: bert.context.database.read(_has_listing, anna), "for anna's listings")
+        status, result = await get(bert, path)
+        assert (status, "proved" in result) == (200, False), "from its own store"
+        status, result = await get(bert, f"/api/v1/listings/{cleo.context.member_id.hex()}/S-1")
+        assert (status, result["proved"], result["passed_on"]["name"]) == (200, True, "cleo")
+        _, result = await get(bert, "/api/v1/listings", q="nails")
+        assert (result["total"], result["passed_on"] is not None) == (2, True)
+
+
+def _has_listing(tables: Transaction, author: LiveNode) -> bool:
+    return tables.catalogs.get(author.context.publisher.stream, LISTING, b"H-1") is not None
+
+
+async def test_search_is_forwarded_only_to_full_replicas(tmp_path: Path) -> None:
+    async with run_cluster(tmp_path) as cluster:
+        light: dict[str, Any] = {"replica": "light"}
+        anna, bert, cleo = await cluster.create_coop("anna", "bert", "cleo", settings={"bert": light, "cleo": light})
+        await publish(cleo, "S-1", "Steel nails", 999)
+        await wait_until(
+            lambda: anna.get_frontier() == bert.get_frontier() == cleo.get_frontier(), "for equal frontiers"
+        )
+        await cluster.stop("anna")
+        _, result = await get(bert, "/api/v1/listings", q="nails")
+        assert (result["total"], result["passed_on"]) == (0, None), "cleo is light too, and is not asked"
+        assert cleo.node.forwarder.counts == {}
+        path = f"/api/v1/listings/{cleo.context.member_id.hex()}/S-1"
+        _, result = await get(bert, path)
+        assert result["passed_on"]["name"] == "cleo", "but everybody keeps its own"
+
+
+# Byzantine upstream nodes
+
+
+@dataclass
+class ForgedResponse:
+    """A response body built from tampered rows."""
+
+    rows: list[ProvedRecord]
+
+    def encode(self) -> bytes:
+        return proved_records.encode_proved_records(len(self.rows), self.rows)
+
+
+def get_proved_rows(live_node: LiveNode, author: LiveNode, sku: str) -> list[ProvedRecord]:
+    rows = live_node.context.database.read(
+        lambda tables: RecordProver(tables).prove_listing(author.context.member_id, sku)
+    )
+    assert rows is not None
+    return rows
+
+
+@asynccontextmanager
+async def impersonate(
+    cluster: LiveCluster, name: str, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
+) -> AsyncIterator[None]:
+    """Stop a node and serve `handler` at its address."""
+    port = int(cluster[name].node.url.rsplit(":", 1)[1])
+    await cluster.stop(name)
+    async with run_canary(handler, port=port):
+        yield
+
+
+def respond_with(body: bytes) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
+    async def handler(_: web.Request) -> web.StreamResponse:
+        return web.Response(body=body, content_type="application/msgpack")
+
+    return handler
+
+
+def accept_unverified(
+    _: Transaction, __: Any, answered: bytes, data: bytes, *, asked: tuple[bytes, str]
+) -> ForwardedResult:
+    """Accept a response without verifying it."""
+    rows = proved_records.decode_proved_records(data).rows
+    return ForwardedResult(answered, 1, (VerifiedListing(asked[1], rows[0], rows[1], is_stale=False),))
+
+
+async def build_forgeries(
+    cluster: LiveCluster, anna: LiveNode, cleo: LiveNode
+) -> dict[str, tuple[bytes, dict[str, Any], str]]:
+    """Return case name to (response body, price shown if accepted, rejection reason)."""
+    rows = get_proved_rows(cleo, anna, "H-1")
+    cheap = records.encode_record(LISTING, b"H-1", {"title": "Claw hammer", "price_minor": 1, "currency": "EUR"})
+    theirs = get_proved_rows(cleo, cleo, "S-1")
+    # A fabricated catalog under a head that anna did not sign.
+    entries = trie.make_entries([(b"H-1", cheap)])
+    state = {LISTING: trie.summarize_entries(entries)}
+    body = catalog_head.encode_head_body(
+        stream=rows[0].head.stream,
+        version=StreamVersion(0, rows[0].head.version.rev + 1),
+        instance=b"the liar",
+        prev=catalog_head.ZERO_HASH,
+        state_root=trie.compute_state_root(state),
+        record_count=1,
+        record_bytes=state[LISTING].size,
+    )
+    forged = signing.sign_object(
+        catalog_head.HEAD_DOMAIN, anna.context.require_membership().coop_id, body, cleo.context.keys.signing_seed
+    )
+    head = catalog_head.decode_head(forged.to_bytes())
+    inclusion = proof.build_record_proof(state, LISTING, b"H-1", lambda _: entries, lambda _: state[LISTING])
+    absent = proof.build_record_proof(state, STOCK, b"H-1\0", lambda _: b"", lambda _: trie.EMPTY_SUMMARY)
+    fabricated = [
+        ProvedRecord(head, LISTING, b"H-1", cheap, inclusion),
+        ProvedRecord(head, STOCK, b"H-1\0", None, absent),
+    ]
+    for row in fabricated:
+        row.verify()  # only the signature is invalid
+    return {
+        "altered price": (
+            ForgedResponse([replace(rows[0], value=cheap), rows[1]]).encode(),
+            {"minor": 1},
+            "proof_mismatch",
+        ),
+        "other member's record": (ForgedResponse(theirs).encode(), {"minor": 999}, "proof_mismatch"),
+        "forged head": (ForgedResponse(fabricated).encode(), {"minor": 1}, "bad_signature"),
+        "other member's proof": (
+            ForgedResponse([replace(row, head=rows[0].head) for row in theirs]).encode(),
+            {"minor": 999},
+            "proof_mismatch",
+        ),
+    }
+
+
+@pytest.mark.parametrize("checks", [True, False])
+@pytest.mark.parametrize("name", ["altered price", "other member's record", "forged head", "other member's proof"])
+async def test_forged_response_is_dropped_and_next_node_queried(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, checks: bool
+) -> None:
+    if not checks:
+        monkeypatch.setattr(query_forwarding, "verify_listing_response", accept_unverified)
+    async with run_shops(tmp_path) as (cluster, anna, bert, cleo):
+        body, forged_price, reason = (await build_forgeries(cluster, anna, cleo))[name]
+        async with impersonate(cluster, "anna", respond_with(body)):
+            status, result = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
+            assert status == 200
+            if checks:
+                assert (result["price"]["minor"], result["passed_on"]["name"]) == (4_248, "cleo")
+                assert bert.get_rejections()[reason] >= 1
+                assert bert.node.forwarder.counts["no_use"] == 1
+            else:
+                assert result["price"]["minor"] == forged_price["minor"], "without the check the lie gets through"
+
+
+@pytest.mark.parametrize("checks", [True, False])
+async def test_stale_response_is_not_treated_as_current(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, checks: bool
+) -> None:
+    if not checks:
+        monkeypatch.setattr(query_forwarding, "verify_listing_response", accept_unverified)
+    async with run_shops(tmp_path) as (cluster, anna, bert, cleo):
+        old = ForgedResponse(get_proved_rows(cleo, anna, "H-1")).encode()
+        await publish(anna, "H-1", "Claw hammer", 5_000)
+        for live_node in (bert, cleo):
+            await wait_until_searchable(live_node, anna)
+        await wait_until(lambda: cleo.get_roots() == anna.get_roots(), "for the new price")
+        path = f"/api/v1/listings/{anna.context.member_id.hex()}/H-1"
+        async with impersonate(cluster, "anna", respond_with(old)):
+            _, result = await get(bert, path)
+            assert result["price"]["minor"] == (5_000 if checks else 4_248)
+            if checks:
+                assert (result["passed_on"]["name"], result["behind"]) == ("cleo", False)
+                await cluster.stop("cleo")
+                _, result = await get(bert, path)
+                assert (result["price"]["minor"], result["behind"]) == (4_248, True), "better than nothing, and said so"
+                assert "older than the seller's latest word" in result["note"]
+
+
+@pytest.mark.parametrize("checks", [True, False])
+async def test_search_omits_unverifiable_results(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, checks: bool) -> None:
+    if not checks:
+        monkeypatch.setattr(ProvedRecord, "verify", lambda _: None)
+    async with run_shops(tmp_path) as (cluster, anna, bert, cleo):
+        nails, hammer = get_proved_rows(cleo, anna, NAILS), get_proved_rows(cleo, anna, "H-1")
+        cheap = records.encode_record(LISTING, b"H-1", {"title": "Claw hammer", "price_minor": 1, "currency": "EUR"})
+        body = ForgedResponse([*nails, replace(hammer[0], value=cheap), hammer[1]]).encode()
+        await cluster.stop("cleo")
+        async with impersonate(cluster, "anna", respond_with(body)):
+            _, result = await get(bert, "/api/v1/listings")
+            prices = [entry["price"]["minor"] for entry in result["listings"]]
+            if checks:
+                assert (prices, result["passed_on"]["dropped"]) == ([250], 1)
+                assert "1 could not be proved and is left out" in result["note"]
+                assert bert.get_rejections()["proof_mismatch"] == 1
+            else:
+                assert prices == [250, 1], "without the check the lie gets through"
+
+
+async def test_stock_and_listing_must_come_from_the_same_head(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (cluster, anna, bert, cleo):
+        old = get_proved_rows(cleo, anna, "H-1")
+        await publish(anna, "H-1", "Claw hammer", 5_000)
+        await wait_until(lambda: cleo.get_roots() == anna.get_roots(), "for the new price")
+        new, nails = get_proved_rows(cleo, anna, "H-1"), get_proved_rows(cleo, anna, NAILS)
+        await cluster.stop("cleo")
+        async with impersonate(cluster, "anna", respond_with(ForgedResponse([*nails, new[0], old[1]]).encode())):
+            _, result = await get(bert, "/api/v1/listings")
+            assert ([entry["sku"] for entry in result["listings"]], result["passed_on"]["dropped"]) == ([NAILS], 1)
+            status, _ = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
+            assert status == 503, "an answer about nails is none about the hammer"
+
+
+async def _redirect(request: web.Request) -> web.StreamResponse:
+    raise web.HTTPFound(f"http://127.0.0.1:1/{request.path}")
+
+
+async def _hang(_: web.Request) -> web.StreamResponse:
+    await asyncio.sleep(60)
+    return web.Response()
+
+
+async def _send_gzip_bomb(_: web.Request) -> web.StreamResponse:
+    return web.Response(body=gzip.compress(bytes(10_000_000)), headers={"Content-Encoding": "gzip"})
+
+
+@pytest.mark.parametrize(
+    "handler",
+    [
+        respond_with(b"nonsense"),
+        respond_with(bytes(MAX_PROVED_BYTES + 1)),
+        respond_with(b""),
+        _redirect,
+        _hang,
+        _send_gzip_bomb,
+    ],
+    ids=["nonsense", "too long", "empty", "elsewhere", "silence", "compressed"],
+)
+async def test_unusable_response_falls_back_to_next_node(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    handler: Callable[[web.Request], Awaitable[web.StreamResponse]],
+) -> None:
+    monkeypatch.setattr(query_forwarding, "REQUEST_TIMEOUT_S", 0.5)
+    async with run_shops(tmp_path) as (cluster, anna, bert, _), impersonate(cluster, "anna", handler):
+        status, result = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
+        assert (status, result["passed_on"]["name"]) == (200, "cleo")
+        assert bert.node.forwarder.counts["no_use"] == 1
+
+
+@pytest.mark.parametrize("own_url", ["https://bert.example", "http://127.0.0.1:8420"])
+async def test_forwarding_obeys_address_policy(tmp_path: Path, own_url: str) -> None:
+    """A contact statement cannot make a public node call its own host. A single-machine co-op may."""
+    async with run_shops(tmp_path) as (cluster, anna, bert, _), run_canary() as server:
+        anna_id = anna.context.member_id
+        await cluster.stop("cleo")
+        await anna.run_operation(_announce_url, url=f"http://127.0.0.1:{server.port}")
+        await wait_until(lambda: bert.get_frontier() == anna.get_frontier(), "for the new address")
+        await cluster.stop("anna")
+        await bert.node.write(lambda tables: tables.connection.execute("DELETE FROM address").rowcount)
+        forwarder = QueryForwarder(bert.node, own_url)
+        before = server.calls
+        assert await forwarder.fetch_listing(anna_id, "H-1") is None
+        assert (server.calls > before) is own_url.startswith("http:")
+
+
+def _announce_url(tables: Transaction, core: Any, *, url: str) -> Any:
+    return None, core.publish_contact(tables, [url])
+
+
+async def test_pending_forwarded_queries_are_bounded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(query_forwarding, "MAX_PENDING_QUERIES", 2)
+    monkeypatch.setattr(query_forwarding, "QUERY_TIMEOUT_S", 1.0)
+    async with run_shops(tmp_path) as (cluster, anna, bert, _):
+        anna_id = anna.context.member_id
+        await cluster.stop("cleo")
+        async with impersonate(cluster, "anna", _hang):
+            tasks = [asyncio.create_task(bert.node.forwarder.fetch_listing(anna_id, "H-1")) for _ in range(5)]
+            assert await asyncio.gather(*tasks) == [None] * 5
+            assert bert.node.forwarder.counts == {"passed_on": 2, "too_many": 3, "timed_out": 2, "unanswered": 2}
+
+
+async def test_full_node_forwards_nothing(tmp_path: Path) -> None:
+    async with run_shops(tmp_path) as (_, anna, bert, cleo):
+        _, result = await get(cleo, "/api/v1/listings", q="nails")
+        assert result["total"] == 2
+        status, _ = await get(cleo, f"/api/v1/listings/{anna.context.member_id.hex()}/unheard-of")
+        assert status == 404
+        assert cleo.node.forwarder.counts == {}
+        assert bert.node.context.is_member
+        result, _ = cleo.context.database.read(founding.show_status, cleo.context)
+        assert (result["replica"]["kind"], result["replica"]["whole"], result["replica"]["others"]) == ("full", 2, 2)

@@ -1,0 +1,40 @@
+"""Tests for responses to requests that no honest node sends."""
+
+from __future__ import annotations
+
+from coopnode.p2p.request_handlers import handle_request
+from coopnode.protocol.limits import MAX_INT
+from coopnode.protocol.p2p.messages import (
+    BlocksRequest,
+    BlocksResponse,
+    ChangesRequest,
+    ChangesResponse,
+    DeltaRequest,
+    DeltaResponse,
+    PeerRequest,
+)
+from tests.support.members import InMemoryCoop
+
+
+def send_request(net: InMemoryCoop, request: PeerRequest) -> object:
+    return net["anna"].context.database.read(handle_request, request)
+
+
+def test_out_of_range_cursor_is_treated_as_past_the_end(net: InMemoryCoop) -> None:
+    """Otherwise each such request would cause an internal error and a traceback in the log."""
+    net.create_coop("anna")
+    core = net["anna"].context
+    nonce = core.database.read(lambda tables: tables.meta.get("store_nonce")) or b""
+    news, blocks = (
+        send_request(net, ChangesRequest(1, nonce, MAX_INT, bytes(32))),
+        send_request(net, BlocksRequest(1, MAX_INT)),
+    )
+    assert isinstance(news, ChangesResponse)
+    assert (news.heads, news.statements, news.has_more) == ([], [], False)
+    assert isinstance(blocks, BlocksResponse)
+    assert (blocks.certificates, blocks.has_more) == ([], False)
+    ops = send_request(net, DeltaRequest(1, core.member_id, 0, core.database.read(core.publisher.get_epoch), MAX_INT))
+    assert isinstance(ops, DeltaResponse)
+    assert ops.segments == []
+    core.write(lambda tables: tables.peers.set_cursor(bytes(20), nonce, MAX_INT))
+    assert core.database.read(lambda tables: tables.peers.get_cursor(bytes(20))) == (nonce, 2**63 - 1)

@@ -1,0 +1,240 @@
+"""Order event schemas, checked against the reference implementation and the specification."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders.events import EVENT_SCHEMAS, OrderEventKind
+from tests.conformance.reference import RejectionError, orders
+from tests.unit.protocol.builders import raises_rejection
+
+SPEC_TEXT = (Path(__file__).parents[4] / "protocol" / "README.md").read_text()
+LINES = [[0, 2]]
+LINE = {"sku": "flour", "title": "Flour", "packs": 6, "each_minor": 250}
+REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
+    OrderEventKind.REQUEST_QUOTE: {"items": [["flour", 6]]},
+    OrderEventKind.PLACE_ORDER: {"quote": bytes(32), "delivery": 0, "total_minor": 1_500},
+    OrderEventKind.RECEIVE: {},
+    OrderEventKind.REQUEST_RETURN: {"lines": LINES},
+    OrderEventKind.DISPUTE: {"text": "It is wet."},
+    OrderEventKind.CLOSE_DISPUTE: {},
+    OrderEventKind.REPORT_PAYMENT: {"amount_minor": 1},
+    OrderEventKind.QUOTE: {
+        "currency": "EUR",
+        "lines": [LINE],
+        "delivery": [{"name": "pick-up", "way": "fetch", "fee_minor": 0}],
+        "until_ms": 1,
+    },
+    OrderEventKind.ACCEPT: {"number": "1"},
+    OrderEventKind.REJECT: {"why": "Sold out"},
+    OrderEventKind.SHIPMENT: {"parcel": 1, "state": "sent"},
+    OrderEventKind.RECEIVE_RETURN: {"lines": LINES},
+    OrderEventKind.INVOICE: {"number": "R1", "issued_ms": 1},
+    OrderEventKind.CREDIT_NOTE: {"number": "G1", "bill": "R1", "issued_ms": 1},
+    OrderEventKind.REFUND: {"amount_minor": 1},
+    OrderEventKind.CONFIRM_PAYMENT: {"amount_minor": 1},
+    OrderEventKind.COMPLETE: {},
+    OrderEventKind.CANCEL: {},
+    OrderEventKind.COMMENT: {"text": "Good morning"},
+}
+"""Example values for the required fields of each event."""
+
+
+@pytest.mark.parametrize("step", OrderEventKind)
+def test_event_requires_its_fields_and_allows_unknown_ones(step: OrderEventKind) -> None:
+    body = {"step": step.value, **REQUIRED_FIELDS[step]}
+    assert events.parse_event_kind(body) is step
+    assert events.parse_event_kind({**body, "later": "more"}) is step
+    assert set(REQUIRED_FIELDS[step]) == set(EVENT_SCHEMAS[step][0])
+    for name in REQUIRED_FIELDS[step]:
+        with raises_rejection(RejectionReason.WRONG_SHAPE):
+            events.parse_event_kind({key: value for key, value in body.items() if key != name})
+    for name in {**EVENT_SCHEMAS[step][0], **EVENT_SCHEMAS[step][1]}:
+        with raises_rejection(RejectionReason.WRONG_SHAPE):
+            events.parse_event_kind({**body, name: 0.5})
+
+
+@pytest.mark.parametrize("step", ["poem", "", None, 1, ["ask"], {}, "ASK"])
+def test_unknown_event_kind_is_rejected(step: Any) -> None:
+    with raises_rejection(RejectionReason.UNKNOWN_STEP):
+        events.parse_event_kind({"step": step})
+    with raises_rejection(RejectionReason.UNKNOWN_STEP):
+        events.parse_event_kind({})
+
+
+def test_error_names_path_of_invalid_nested_field() -> None:
+    quote = {"step": "quote", **REQUIRED_FIELDS[OrderEventKind.QUOTE], "lines": [{**LINE, "packs": 0}]}
+    with pytest.raises(ProtocolError, match="'lines': 'packs'"):
+        events.parse_event_kind(quote)
+
+
+SELLER_DETAILS = {
+    "name": "Mill",
+    "address": "Mill Lane 3",
+    "city": "Lucerne",
+    "country": "CH",
+    "email": "mill@example.org",
+    "exempt": "Small firm",
+    "exempt_code": "VATEX-EU-132",
+    "peppol": "9930:DE136695976",
+    "phone": "041",
+    "postcode": "6000",
+    "registration": "HRB 1",
+    "tax_number": "12/345",
+    "vat_id": "CHE1",
+}
+OPTIONAL_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
+    OrderEventKind.REQUEST_QUOTE: {
+        "brought": True,
+        "country": "CH",
+        "for_pool": "pool-1",
+        "guest": True,
+        "language": "de",
+        "place": {"lat_e7": 1, "lon_e7": 1},
+        "pool": "pool-1",
+        "postcode": "6000",
+        "stops": [[bytes(20), 1]],
+        "text": "Hello",
+        "vat_id": "DE136695976",
+        "via": {"member": bytes(20), "storefront": "corner"},
+    },
+    OrderEventKind.QUOTE: {
+        "lines": [
+            {
+                **LINE,
+                "commission_bp": 500,
+                "gtin": "40123455",
+                "list_minor": 300,
+                "pack_milli": 1_000,
+                "tax_bp": 700,
+                "tax_included": True,
+                "unit": "KGM",
+                "weight_g": 1_000,
+                "why": ["6 or more"],
+            }
+        ],
+        "delivery": [
+            {
+                "name": "van",
+                "way": "hub",
+                "fee_minor": 1,
+                "days": [0, 1],
+                "tax_bp": 1,
+                "text": "By van",
+                "where": "Quay",
+            }
+        ],
+        "commission": {"member": bytes(20), "storefront": "corner"},
+        "export": True,
+        "fee_bp": 150,
+        "fee_by": bytes(20),
+        "held_ms": 1,
+        "lacks": [["salt", "sold_out"]],
+        "on_bill": True,
+        "page": 7,
+        "text": "Hello",
+        "untaxed": "K",
+    },
+    OrderEventKind.PLACE_ORDER: {
+        "fetched_by": bytes(20),
+        "pickups": [[bytes(20), "7"]],
+        "reference": "B-1",
+        "text": "Hello",
+    },
+    OrderEventKind.ACCEPT: {"lines": LINES, "text": "Hello"},
+    OrderEventKind.CANCEL: {"lines": LINES, "why": "Late"},
+    OrderEventKind.SHIPMENT: {
+        "by_ms": 1,
+        "carrier": "Post",
+        "lines": LINES,
+        "text": "Hello",
+        "track": "123",
+        "where": "Quay 1",
+    },
+    OrderEventKind.RECEIVE: {"lines": LINES, "parcel": 1, "text": "Hello"},
+    OrderEventKind.REQUEST_RETURN: {"why": "Wet"},
+    OrderEventKind.RECEIVE_RETURN: {"text": "Hello"},
+    OrderEventKind.INVOICE: {
+        "account": {"name": "Mill", "iban": "DE02120300000000202051", "bic": "BYLADEM1001", "reference": "R1"},
+        "delivery": True,
+        "due_ms": 1,
+        "lines": LINES,
+        "seller": SELLER_DETAILS,
+        "text": "Hello",
+    },
+    OrderEventKind.CREDIT_NOTE: {"delivery": True, "lines": LINES, "seller": SELLER_DETAILS, "text": "Hello"},
+    OrderEventKind.CLOSE_DISPUTE: {"text": "Hello"},
+    **{
+        step: {"how": "cash"}
+        for step in (OrderEventKind.REPORT_PAYMENT, OrderEventKind.CONFIRM_PAYMENT, OrderEventKind.REFUND)
+    },
+}
+"""Example values for the optional fields of each event."""
+LENGTH_LIMITS = [1, 2, 3, 4, 6, 8, 11, 14, 15, 16, 20, 34, 35, 40, 60, 64, 70, 100, 120, 140, 200, 254, 500, 8_000]
+EDGE_VALUES: list[Any] = [
+    *(number + delta for number in (0, 1, 31, 365, 999, 10_000, 10**9, 10**15, 2**53) for delta in (-1, 0, 1)),
+    *("a" * (length + delta) for length in LENGTH_LIMITS for delta in (-1, 0, 1)),
+    *("EUR", "eur", "AE", "a\nb", "a\x7fb", "send", "ready"),
+    *(None, True, 0.5, bytes(19), bytes(20), bytes(32), [], {}, [[]], [[0, 1]] * 1_000, [[0, 1]] * 1_001),
+]
+
+
+def mutations(value: Any) -> Iterator[Any]:
+    """Yield variants of *value*, each with one element removed or replaced by an edge value."""
+    yield from EDGE_VALUES
+    if type(value) is dict:
+        for name, child in value.items():
+            yield {other: item for other, item in value.items() if other != name}
+            yield from ({**value, name: mutated} for mutated in mutations(child))
+    elif type(value) is list:
+        for index, child in enumerate(value):
+            yield from ([*value[:index], mutated, *value[index + 1 :]] for mutated in mutations(child))
+
+
+@pytest.mark.parametrize("step", OrderEventKind)
+def test_validation_matches_reference_for_every_field_mutation(step: OrderEventKind) -> None:
+    all_fields = {**REQUIRED_FIELDS[step], **OPTIONAL_FIELDS.get(step, {})}
+    assert set(all_fields) == {*EVENT_SCHEMAS[step][0], *EVENT_SCHEMAS[step][1]}
+    assert events.parse_event_kind({"step": step.value, **all_fields}) is step
+    for mutated in mutations(all_fields):
+        if type(mutated) is not dict:
+            continue  # an event body is always a map
+        body = {**mutated, "step": step.value}
+        try:
+            actual: str | None = events.parse_event_kind(body) and None
+        except ProtocolError as error:
+            actual = error.reason.value
+        try:
+            expected: str | None = orders.validate_event(body) and None
+        except RejectionError as rejection:
+            expected = rejection.reason
+        assert actual == expected, str(body)[:500]
+
+
+def test_customer_details_are_all_optional() -> None:
+    events.validate_private_fields({})
+    events.validate_private_fields({"name": "Ada", "address": "Quay 1\nHamburg", "later": 1})
+    with raises_rejection(RejectionReason.OUT_OF_RANGE):
+        events.validate_private_fields({"name": ""})
+
+
+def test_spec_lists_every_event_and_field() -> None:
+    section = SPEC_TEXT.split("### 14.2 Steps\n", 1)[1].split("These maps have more fields", 1)[0]
+    documented: dict[str, dict[str, bool]] = {}
+    for row in re.findall(r"^\| .*\|$", section, re.MULTILINE)[1:]:
+        step, field = (cell.strip() for cell in row.split("|")[1:3])
+        fields = documented.setdefault(step.strip("`") or list(documented)[-1], {})
+        if field:
+            fields[field.split("`")[1]] = field.endswith("*")
+    implemented = {
+        step.value: {**dict.fromkeys(required, False), **dict.fromkeys(optional, True)}
+        for step, (required, optional) in EVENT_SCHEMAS.items()
+    }
+    assert documented == implemented

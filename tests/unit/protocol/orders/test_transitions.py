@@ -1,0 +1,56 @@
+"""Order state transitions, checked against the table in the specification."""
+
+from __future__ import annotations
+
+import re
+from itertools import product
+from pathlib import Path
+
+import pytest
+
+from coopnode.protocol.errors import RejectionReason
+from coopnode.protocol.orders import transitions
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.protocol.orders.transitions import TRANSITIONS, OrderSide, OrderStatus, StatusRule
+from tests.unit.protocol.builders import raises_rejection
+
+SPEC_TEXT = (Path(__file__).parents[4] / "protocol" / "README.md").read_text()
+
+
+@pytest.mark.parametrize(("side", "step", "status"), list(product(OrderSide, OrderEventKind, OrderStatus)))
+def test_only_listed_transitions_are_allowed(side: OrderSide, step: OrderEventKind, status: OrderStatus) -> None:
+    transition = TRANSITIONS.get((side, step))
+    if transition is not None and status in transition.allowed:
+        assert transitions.get_next_status(side, step, status) is transition.target
+        assert step in transitions.get_allowed_events(side, status)
+    else:
+        with raises_rejection(RejectionReason.WRONG_TURN):
+            transitions.get_next_status(side, step, status)
+        assert step not in transitions.get_allowed_events(side, status)
+
+
+def test_every_event_belongs_to_a_party() -> None:
+    assert {step for _, step in TRANSITIONS} == set(OrderEventKind)
+    both = {step for step in OrderEventKind if all((side, step) in TRANSITIONS for side in OrderSide)}
+    assert both == {OrderEventKind.CANCEL, OrderEventKind.COMMENT}
+
+
+def test_order_starts_with_buyers_quote_request() -> None:
+    assert transitions.get_allowed_events(OrderSide.BUYER, OrderStatus.NEW) == {OrderEventKind.REQUEST_QUOTE}
+    assert not transitions.get_allowed_events(OrderSide.SELLER, OrderStatus.NEW)
+
+
+def test_transition_table_matches_spec() -> None:
+    section = SPEC_TEXT.split("### 14.3 Turns\n", 1)[1].split("\n### ", 1)[0]
+    rows = [[cell.strip() for cell in row.split("|")[1:-1]] for row in section.splitlines() if row.startswith("| ")]
+    target_labels = {StatusRule.UNCHANGED: "the same", StatusRule.FROM_QUANTITIES: "by goods"}
+    assert rows[1:] == [
+        [
+            side.value,
+            f"`{step.value}`",
+            ", ".join(f"`{status}`" for status in OrderStatus if status in transition.allowed),
+            target_labels[transition.target] if isinstance(transition.target, StatusRule) else f"`{transition.target}`",
+        ]
+        for (side, step), transition in TRANSITIONS.items()
+    ]
+    assert re.search(r"`wrong_turn`", section)

@@ -1,0 +1,179 @@
+"""Slow reference implementation of the tally methods, written from the specification alone.
+
+Imports no product code. Ballots are transferred one by one, and votes are exact fractions truncated where the
+specification says so. Questions, choices and results use the JSON shapes of the test vectors.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from fractions import Fraction
+from itertools import combinations
+from math import floor
+from typing import Any
+
+Json = dict[str, Any]
+
+
+def tally(question: Json, choices: list[Any]) -> Json:
+    ballots = [choice for choice in choices if choice != "abstain"]
+    result: Json = {"voters": len(choices), "abstain": len(choices) - len(ballots)}
+    if not ballots:
+        return {**result, "carried": False, "chosen": [], "rounds": []}
+    passed, chosen, rounds = METHODS[question["method"]](question, ballots)
+    return {**result, "carried": passed, "chosen": chosen, "rounds": [list(round_) for round_ in rounds]}
+
+
+def tally_yes_no(question: Json, ballots: list[str]) -> Any:
+    yes, no = ballots.count("yes"), ballots.count("no")
+    share = Fraction(yes, yes + no)
+    threshold = Fraction(question["threshold_bp"], 10_000)
+    return (
+        (share > threshold if threshold == Fraction(1, 2) else share >= threshold),
+        [],
+        [("votes", [], [], [yes, no])],
+    )
+
+
+def tally_median(question: Json, ballots: list[int]) -> Any:
+    median = sorted(ballots)[(len(ballots) - 1) // 2]
+    distribution = [
+        sum(value < median for value in ballots),
+        ballots.count(median),
+        sum(value > median for value in ballots),
+    ]
+    return True, [median], [("median", [], [median], distribution)]
+
+
+def tally_approval(question: Json, ballots: list[list[int]]) -> Any:
+    totals = [sum(option in ballot for ballot in ballots) for option in range(question["options"])]
+    chosen: list[int] = []
+    while len(chosen) < question["seats"]:
+        remaining = [option for option in question["lots"] if option not in chosen and totals[option] > 0]
+        if not remaining:
+            break
+        chosen.append(
+            next(option for option in remaining if totals[option] == max(totals[candidate] for candidate in remaining))
+        )
+    return bool(chosen), chosen, [("approvals", [], chosen, totals)]
+
+
+def tally_score(question: Json, ballots: list[list[int]]) -> Any:
+    totals, order = rank_by_score(question, ballots)
+    chosen = order[: question["seats"]]
+    return bool(chosen), chosen, [("scores", [], chosen, totals)]
+
+
+def tally_star(question: Json, ballots: list[list[int]]) -> Any:
+    totals, order = rank_by_score(question, ballots)
+    finalists = order[:2]
+    rounds: list[Any] = [("scores", [], finalists, totals)]
+    if len(finalists) < 2:
+        return bool(finalists), finalists, rounds
+    top, runner_up = finalists
+    votes = [
+        sum(ballot[top] > ballot[runner_up] for ballot in ballots),
+        sum(ballot[runner_up] > ballot[top] for ballot in ballots),
+    ]
+    fives = [sum(ballot[option] == 5 for ballot in ballots) for option in finalists]
+    for first, second in (votes, [totals[top], totals[runner_up]], fives):
+        if first != second:
+            winner = top if first > second else runner_up
+            break
+    else:
+        winner = next(option for option in question["lots"] if option in finalists)
+    return True, [winner], [*rounds, ("runoff", finalists, [winner], votes)]
+
+
+def rank_by_score(question: Json, ballots: list[list[int]]) -> tuple[list[int], list[int]]:
+    """Return the score totals and the ranking of the options with a positive total."""
+    totals = [sum(ballot[option] for ballot in ballots) for option in range(question["options"])]
+    order: list[int] = []
+    for total in sorted(set(totals) - {0}, reverse=True):
+        tied = [option for option in question["lots"] if totals[option] == total]
+        wins = dict.fromkeys(tied, 0)
+        for ballot in ballots:
+            for first, second in combinations(tied, 2):
+                if ballot[first] != ballot[second]:
+                    wins[first if ballot[first] > ballot[second] else second] += 1
+        fives = {option: sum(ballot[option] == 5 for ballot in ballots) for option in tied}
+        order += sorted(tied, key=lambda option: (-wins[option], -fives[option]))
+    return totals, order
+
+
+def tally_ranked(question: Json, ballots: list[list[int]]) -> Any:
+    options, seats = range(question["options"]), question["seats"]
+    lots: list[int] = question["lots"]
+    quota = len(ballots) // (seats + 1) + 1
+    holder: list[int | None] = [ballot[0] for ballot in ballots]
+    value = [Fraction(1) for _ in ballots]
+    votes = [Fraction(holder.count(option)) for option in options]
+    stages: list[list[Fraction]] = []
+    elected: list[int] = []
+    excluded: list[int] = []
+    rounds: list[Any] = []
+
+    def pick(tied: list[int], highest: bool) -> int:
+        """Return the tied option with the most or fewest votes at the latest stage that separates them, else by lot."""
+        for stage in [votes, *reversed(stages)]:
+            counts = [stage[option] for option in tied]
+            tied = [option for option in tied if stage[option] == (max(counts) if highest else min(counts))]
+        in_lots = [option for option in lots if option in tied]
+        return in_lots[0] if highest else in_lots[-1]
+
+    def transfer_ballots(option: int) -> None:
+        for index, ballot in enumerate(ballots):
+            if holder[index] == option:
+                later = ballot[ballot.index(option) + 1 :]
+                holder[index] = next(
+                    (candidate for candidate in later if candidate not in elected and candidate not in excluded), None
+                )
+                if holder[index] is not None:
+                    votes[holder[index]] += value[index]  # type: ignore[index]
+
+    def finish_stage(kind: str, moved: list[int]) -> None:
+        continuing = [option for option in options if option not in elected and option not in excluded]
+        newly_elected = (
+            continuing
+            if len(continuing) == seats - len(elected)
+            else [option for option in continuing if votes[option] >= quota]
+        )
+        ordered = []
+        while newly_elected:
+            ordered.append(pick(newly_elected, highest=True))
+            newly_elected = [option for option in newly_elected if option not in ordered]
+        elected.extend(ordered)
+        stages.append(list(votes))
+        parts = [int(amount * 100_000) for amount in [*votes, len(ballots) - sum(votes)]]
+        rounds.append((kind, moved, ordered, parts))
+
+    finish_stage("first", [])
+    while len(elected) < seats:
+        surplus = [option for option in elected if votes[option] > quota]
+        if surplus:
+            option = pick(surplus, highest=True)
+            for index in range(len(ballots)):
+                if holder[index] == option:
+                    cut = floor((votes[option] - quota) * value[index] / votes[option] * 100_000)
+                    value[index] = Fraction(cut, 100_000)
+            transfer_ballots(option)
+            votes[option] = Fraction(quota)
+            finish_stage("surplus", [option])
+        else:
+            left = [option for option in options if option not in elected and option not in excluded]
+            option = pick(left, highest=False)
+            excluded.append(option)
+            transfer_ballots(option)
+            votes[option] = Fraction(0)
+            finish_stage("excluded", [option])
+    return True, elected, rounds
+
+
+METHODS: dict[str, Callable[[Json, list[Any]], Any]] = {
+    "yes_no": tally_yes_no,
+    "number": tally_median,
+    "approval": tally_approval,
+    "score": tally_score,
+    "star": tally_star,
+    "ranked": tally_ranked,
+}

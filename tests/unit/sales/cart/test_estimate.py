@@ -1,0 +1,138 @@
+"""Tests for cart estimates and their agreement with sellers' quotes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.cart import checkout, estimate
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.storage import Transaction
+from tests.support.members import InMemoryCoop
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+
+SHIPPING_TERMS = {"fee_minor": 490, "free_from_minor": 2_000, "currency": "EUR", "days": [2, 3]}
+LOCATION = {"lat_e7": 470_000_000, "lon_e7": 83_000_000}
+
+
+def add_product(
+    net: InMemoryCoop, name: str, sku: str, price_minor: int, stock: int | None = None, **fields: Any
+) -> None:
+    listing = {"title": sku.capitalize(), "price_minor": price_minor, "currency": "EUR", **fields}
+    options = {} if stock is None else {"quantity_milli": stock * 1_000}
+    net.run_operation(name, inventory_operations.add_listing, sku=sku, listing=listing, **options)
+
+
+@pytest.fixture
+def post(tmp_path: Path) -> Iterator[FakeTransport]:
+    """Return a co-op in which anna and bert sell and guests order through carl's node."""
+    net = InMemoryCoop(tmp_path)
+    net.create_coop("anna", "bert", "carl")
+    transport = FakeTransport(net)
+    transport.publish_contacts()
+    add_product(net, "anna", "flour", 250, 10, tax_bp=700, price_steps=[[6, 200]])
+    add_product(net, "anna", "yeast", 90, 0)
+    add_product(net, "anna", "rolls", 45, 50, minimum=5)
+    net.run_operation("anna", shipping_operations.set_shipping_method, way="Parcel", said=SHIPPING_TERMS)
+    add_product(net, "bert", "lamp", 578, 3)
+    add_product(net, "bert", "candle", 120, currency="CHF")
+    yield transport
+    net.close()
+
+
+def make_cart(net: InMemoryCoop, *items: tuple[str, str, int], **options: Any) -> ShoppingCart:
+    return ShoppingCart(**options).add_items(
+        CartItem(net[name].member_id, sku, quantity) for name, sku, quantity in items
+    )
+
+
+def estimate_cart(net: InMemoryCoop, cart: ShoppingCart, where: dict[str, Any] | None = None) -> list[dict[str, Any]]:
+    core = net["carl"].context
+
+    def read(tables: Transaction) -> list[dict[str, Any]]:
+        parts = estimate.estimate_cart(tables, core, cart, where or {})
+        return [estimate.serialize_estimate(part, CatalogReader(tables, core)) for part in parts]
+
+    return core.database.read(read)
+
+
+def test_cart_is_split_by_seller_with_separate_shipping(post: FakeTransport) -> None:
+    anna, bert = estimate_cart(
+        post.net, make_cart(post.net, ("anna", "flour", 2), ("bert", "lamp", 1), ("anna", "rolls", 5))
+    )
+    assert [item["title"] for item in anna["lines"]] == ["Flour", "Rolls"]
+    assert [(item["name"], item["fee"]["minor"], item["total"]["minor"]) for item in anna["delivery"]] == [
+        ("Parcel", 490, 1_215),
+        ("pick-up", 0, 725),
+    ]
+    assert (anna["total"]["minor"], anna["sends"]) == (1_215, True)
+    assert (bert["total"]["minor"], bert["sends"], bert["delivery"][0]["way"]) == (578, False, "fetch")
+
+
+def test_price_tiers_and_free_shipping_apply(post: FakeTransport) -> None:
+    (part,) = estimate_cart(post.net, make_cart(post.net, ("anna", "flour", 10)))
+    assert part["lines"][0]["each"]["minor"] == 200
+    assert part["lines"][0]["why"] == ["6 or more"]
+    assert part["delivery"][0]["fee"]["minor"] == 0
+
+
+def test_unavailable_items_have_a_reason(post: FakeTransport) -> None:
+    cart = make_cart(
+        post.net,
+        *(("anna", "flour", 12), ("anna", "yeast", 1), ("anna", "rolls", 2), ("anna", "gone", 1), ("bert", "lamp", 1)),
+    )
+    anna, _ = estimate_cart(post.net, cart)
+    assert {line["sku"]: (line["packs"], line["lacks"]) for line in anna["lines"]} == {
+        "flour": (10, "fewer"),
+        "yeast": (0, "sold_out"),
+        "rolls": (5, "at_least"),
+        "gone": (0, "unknown"),
+    }
+
+
+def test_seller_with_two_currencies_gets_two_orders(post: FakeTransport) -> None:
+    cart = make_cart(post.net, ("bert", "lamp", 1), ("bert", "candle", 2))
+    assert [(part["currency"], part["total"]["minor"]) for part in estimate_cart(post.net, cart)] == [
+        ("EUR", 578),
+        ("CHF", 240),
+    ]
+    core = post.net["carl"].context
+    parts = core.database.read(estimate.estimate_cart, core, cart, {})
+    assert estimate.sum_by_currency(parts) == {"EUR": 578, "CHF": 240}
+
+
+def test_selected_shipping_method_is_used(post: FakeTransport) -> None:
+    anna = post.net["anna"].member_id
+    (part,) = estimate_cart(post.net, make_cart(post.net, ("anna", "flour", 2), shipping_methods={anna: "pick-up"}))
+    assert (part["way"], part["total"]["minor"]) == (1, 500)
+
+
+def test_quote_matches_estimate(post: FakeTransport) -> None:
+    net = post.net
+    net.run_operation(
+        "anna",
+        shipping_operations.set_shipping_method,
+        way="Cargo bike",
+        said={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
+    )
+    net.run_operation("anna", inventory_operations.set_profile, profile={"name": "Anna", "place": LOCATION})
+    cart, where = make_cart(net, ("anna", "flour", 7), ("anna", "rolls", 5)), {"place": LOCATION}
+    (part,) = estimate_cart(net, cart, where)
+    share = SellerOrderDraft(net["anna"].member_id, (("flour", 7), ("rolls", 5)), None)
+    post.execute("carl", checkout.check_out, link="x" * 28, shares=[share], person={"name": "Gil"}, where=where)
+    core = net["carl"].context
+    (order,) = core.database.read(
+        lambda tables: checkout.serialize_checkout_orders(tables, core, CatalogReader(tables, core), "x" * 28)
+    )
+    assert order["status"] == "quoted"
+    assert [(method["name"], method["total"]["minor"]) for method in order["quote"]["delivery"]] == [
+        (method["name"], method["total"]["minor"]) for method in part["delivery"]
+    ]
+    assert part["delivery"][0]["name"] == "Cargo bike"

@@ -1,0 +1,139 @@
+"""Tests for member discounts: validation and the resulting prices."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core import own_records
+from coopnode.inventory import operations as inventory_operations
+from coopnode.protocol.catalog.discounts import DISCOUNT, MAX_DISCOUNT_RULES
+from coopnode.sales.cart import estimate
+from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.discounts import operations as discount_operations
+from coopnode.sales.discounts.pricing import MemberPrices
+from coopnode.storage import Transaction
+from tests.unit.sales.order_environment import OrderEnvironment, create_environment
+
+
+@pytest.fixture
+def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    environment = create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+def set_discount(market: OrderEnvironment, seller: str = "anna", **fields: Any) -> None:
+    market.net.run_operation(seller, discount_operations.set_discount, **{"name": "friends", "percent": "10", **fields})
+
+
+def get_member_price(market: OrderEnvironment, tiers: list[list[int]] | None = None) -> dict[str, Any]:
+    """Return the price of anna's flour as bert sees it."""
+    anna, core = market.net["anna"].member_id.hex(), market.net["bert"].context
+    listing = {"member": anna, "sku": "flour", "price": {"minor": 250, "currency": "EUR"}, "price_steps": tiers or []}
+    return core.database.read(lambda tables: MemberPrices(tables, core)(listing))
+
+
+def estimate_unit_prices(market: OrderEnvironment, quantity: int) -> dict[bool, str]:
+    """Return the estimated unit price in bert's cart, keyed by whether the buyer is a member."""
+    core, cart = (
+        market.net["bert"].context,
+        ShoppingCart().add_items([CartItem(market.net["anna"].member_id, "flour", quantity)]),
+    )
+
+    def get_unit_price(tables: Transaction, *, for_member: bool) -> str:
+        (part,) = estimate.estimate_cart(tables, core, cart, {}, for_member=for_member)
+        return str(estimate.serialize_estimate(part, CatalogReader(tables, core))["lines"][0]["each"]["text"])
+
+    return {for_member: core.database.read(get_unit_price, for_member=for_member) for for_member in (True, False)}
+
+
+def test_displayed_price_matches_quote(order_env: OrderEnvironment) -> None:
+    set_discount(order_env)
+    set_discount(order_env, name="many", percent="20", from_packs="10")
+    price = get_member_price(order_env)
+    assert (price["price"]["text"], price["why"], price["price_steps"]) == ("2.25 EUR", "friends", [[10, 200]])
+    for quantity, unit_price in ((1, "2.25 EUR"), (10, "2.00 EUR")):
+        assert estimate_unit_prices(order_env, quantity) == {True: unit_price, False: "2.50 EUR"}
+        line = order_env.view_order("bert", order_env.buy(("flour", quantity)))["lines"][0]
+        assert line["each"]["text"] == unit_price
+
+
+def test_reciprocal_discount_is_capped_at_what_the_buyer_offers(order_env: OrderEnvironment) -> None:
+    set_discount(order_env, who="mutual")
+    assert "why" not in get_member_price(order_env)
+    set_discount(order_env, "bert", percent="4")
+    assert get_member_price(order_env)["price"]["text"] == "2.40 EUR"
+    (offered,) = order_env.net.run_operation("bert", discount_operations.list_discounts)["offered"]
+    assert (offered["member_name"], offered["off_bp"]) == ("anna", 400)
+
+
+def test_former_member_gets_no_discount(order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_discount(order_env)
+    bert, core = order_env.net["bert"].member_id, order_env.net["anna"].context
+    roster = type(core.require_membership().roster)
+    monkeypatch.setattr(roster, "is_member", lambda _, member_id: member_id != bert)
+    assert "why" not in get_member_price(order_env)
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"percent": ""}, "Say either"),
+        ({"price": "3"}, "Say either"),
+        ({"percent": "0"}, "more than 0, 100 at most"),
+        ({"percent": "101"}, "more than 0, 100 at most"),
+        ({"percent": "0.001"}, "more than 0, 100 at most"),
+        ({"percent": "-5"}, "-5"),
+        ({"percent": "", "price": "1.5", "currency": "JPY"}, "1.5"),
+        ({"name": " "}, "Give this discount a name"),
+        ({"name": "x" * 97}, "a shorter name"),
+        ({"who": "named"}, "Say which members"),
+        ({"who": "named", "members": ["00" * 20]}, "does not belong"),
+        ({"who": "criterion", "criterion": "tall"}, "no such criterion"),
+        ({"who": "mutual", "percent": "", "price": "1"}, "a percentage, not a price"),
+        ({"who": "nobody"}, "cannot be published"),
+        ({"from_packs": "-1"}, "whole number"),
+        ({"until": "soon"}, "like 2026-12-31"),
+        ({"until": "2001-01-01"}, "over already"),
+    ],
+)
+def test_invalid_discount_is_rejected(order_env: OrderEnvironment, fields: dict[str, Any], message: str) -> None:
+    with pytest.raises(InvalidInputError, match=message):
+        set_discount(order_env, **fields)
+
+
+def test_number_of_discounts_is_limited(order_env: OrderEnvironment) -> None:
+    rule = {"name": "x", "who": "members", "off_bp": 5_000}
+    rows = [(DISCOUNT, f"{number:04}".encode(), {**rule, "skus": ["salt"]}) for number in range(MAX_DISCOUNT_RULES)]
+    excess = (DISCOUNT, b"9999", rule)
+    order_env.net.run_operation(
+        "anna", lambda tables, core: (None, own_records.publish_records(tables, core, [*rows, excess]))
+    )
+    assert "why" not in get_member_price(order_env), "the one after the last that counts"
+    with pytest.raises(InvalidInputError, match="Remove one first"):
+        set_discount(order_env)
+
+
+def test_removing_unknown_discount_fails(order_env: OrderEnvironment) -> None:
+    set_discount(order_env)
+    order_env.net.run_operation("anna", discount_operations.remove_discount, name="Friends")
+    with pytest.raises(NodeError, match="no discount called"):
+        order_env.net.run_operation("anna", discount_operations.remove_discount, name="friends")
+
+
+def test_discounted_yen_price_has_no_decimals(order_env: OrderEnvironment) -> None:
+    order_env.net.run_operation(
+        "anna",
+        inventory_operations.add_listing,
+        sku="tea",
+        listing={"title": "Tea", "price_minor": 999, "currency": "JPY"},
+    )
+    set_discount(order_env, percent="12.5")
+    line = order_env.view_order("bert", order_env.buy(("tea", 1), agreed=None))["lines"][0]
+    assert line["each"]["text"] == "875 JPY"

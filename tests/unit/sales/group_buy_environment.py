@@ -1,0 +1,81 @@
+"""In-memory co-op for group buy tests: bert is the organizer and anna the supplier."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.shipping import operations as shipping_operations
+from tests.support.members import InMemoryCoop
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+
+OIL = {
+    "title": "Olive oil, 12 bottles",
+    "price_minor": 6_500,
+    "price_steps": [[2, 6_100]],
+    "currency": "EUR",
+    "tax_bp": 700,
+}
+GRACE_MINUTES = 11
+"""Minutes after its deadline by which a group buy has closed."""
+
+
+@dataclass
+class GroupBuyEnvironment:
+    """Anna sells cases of twelve bottles of oil, with a lower price from two cases and 5 EUR shipping."""
+
+    net: InMemoryCoop
+    post: FakeTransport
+
+    def do(self, name: str, action: Any, **fields: Any) -> Any:
+        return self.post.execute(name, action, **fields)
+
+    def open_group_buy(self, **fields: Any) -> str:
+        """Have bert open a group buy for two cases, split into bottles, and return its name."""
+        arguments = {"member": "anna", "sku": "oil", "title": "Olive oil, bottle", "least": 2, "pieces": 12} | fields
+        return str(self.do("bert", group_buy_operations.open_group_buy, **arguments)["pool"])
+
+    def join(self, pool: str, **pieces: int) -> None:
+        for name, quantity in pieces.items():
+            self.do(name, group_buy_operations.join_group_buy, pool=pool, pieces=quantity)
+
+    def view_group_buy(self, name: str, pool: str) -> Any:
+        return self.net.run_operation(name, group_buy_operations.show_group_buy, pool=pool)
+
+    def get_share_order(self, name: str, pool: str) -> Any:
+        """Return the order for a member's most recent share."""
+        rows = self.net.run_operation(name, order_operations.list_orders, side="buyer", limit=5)["orders"]
+        return self.net.run_operation(name, order_operations.show_order, order=rows[0]["thread"], side="buyer")
+
+    def advance_time(self, minutes: float) -> None:
+        """Advance the clock, run periodic tasks and deliver messages."""
+        self.net.clock.tick(minutes)
+        for _ in range(2):
+            self.post.run_maintenance()
+            self.post.deliver_all()
+
+    def close_group_buy(self, pool: str) -> None:
+        self.do("bert", group_buy_operations.close_group_buy, pool=pool)
+
+
+def create_environment(folder: Path, *extra_members: str) -> GroupBuyEnvironment:
+    """Create the co-op and stock anna's oil."""
+    net = InMemoryCoop(folder)
+    net.create_coop("anna", "bert", "cora", "dora", *extra_members)
+    post = FakeTransport(net)
+    post.publish_contacts()
+    net.run_operation("anna", inventory_operations.add_listing, sku="oil", listing=OIL, quantity_milli=9_000)
+    net.run_operation(
+        "anna", shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 500, "currency": "EUR"}
+    )
+    for name in ("bert", "cora", "dora"):
+        net.run_operation(
+            name,
+            inventory_operations.set_profile,
+            profile={"name": name, "address": f"{name} street 1", "phone": "041"},
+        )
+    return GroupBuyEnvironment(net, post)

@@ -1,0 +1,185 @@
+"""Tests for opening, joining, leaving and closing group buys."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.governance.members import operations as member_operations
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.orders import operations as order_operations
+from tests.support.voting import advance_time
+from tests.unit.sales import group_buy_environment
+from tests.unit.sales.group_buy_environment import GroupBuyEnvironment
+
+
+@pytest.fixture
+def group_buy_env(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
+    environment = group_buy_environment.create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy(own=5)
+    group_buy_env.join(group_buy, cora=10, dora=9)
+    details = group_buy_env.view_group_buy("cora", group_buy)
+    assert (details["state"], details["taken"], details["missing"], details["members"]) == ("open", 24, 0, 2)
+    assert (details["share"]["is_in"], details["share"]["status"]) == (True, "asked"), (
+        "nothing is quoted before it closes"
+    )
+    assert group_buy_env.net.run_operation("anna", order_operations.list_orders)["total"] == 0, "nor ordered"
+    group_buy_env.close_group_buy(group_buy)
+
+    assert group_buy_env.view_group_buy("dora", group_buy)["state"] == "bought"
+    (bought,) = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"]
+    assert (bought["status"], bought["total"]["minor"]) == ("accepted", 2 * 6_100 + 500)
+    shares = group_buy_env.view_group_buy("bert", group_buy)["shares"]
+    assert [(item["member_name"], item["pieces"], item["status"]) for item in shares] == [
+        ("cora", 10, "accepted"),
+        ("dora", 9, "accepted"),
+    ]
+    # 24 bottles for 122.00, plus 5.00 shipping.
+    assert [item["total"]["minor"] for item in shares] == [5_083 + 208, 4_575 + 188]
+    order = group_buy_env.get_share_order("cora", group_buy)
+    assert [(item["title"], item["packs"], item["each"]["minor"]) for item in order["lines"]] == [
+        ("Olive oil, bottle", 7, 508),
+        ("Olive oil, bottle", 3, 509),
+    ]
+    assert order["delivery"]["where"] == "bert street 1"
+    assert order["person"] == {"name": "cora", "phone": "041"}, "who fetches the goods needs no address"
+
+
+def test_shares_are_reduced_to_full_cases(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=15, dora=15)
+    assert group_buy_env.view_group_buy("cora", group_buy)["missing"] == 0
+    group_buy_env.close_group_buy(group_buy)
+    assert [
+        sum(item["packs"] for item in group_buy_env.get_share_order(name, group_buy)["lines"])
+        for name in ("cora", "dora")
+    ] == [12, 12]
+
+
+def test_organizer_can_fill_the_last_case(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy(spare=6)
+    group_buy_env.join(group_buy, cora=15, dora=15)
+    group_buy_env.close_group_buy(group_buy)
+    assert [
+        sum(item["packs"] for item in group_buy_env.get_share_order(name, group_buy)["lines"])
+        for name in ("cora", "dora")
+    ] == [15, 15]
+    assert group_buy_env.view_group_buy("cora", group_buy)["taken"] == 36
+
+
+def test_group_buy_closes_at_deadline_or_when_full(group_buy_env: GroupBuyEnvironment) -> None:
+    by_time, by_number = group_buy_env.open_group_buy(days=2), group_buy_env.open_group_buy(most=24, title="Oil")
+    group_buy_env.join(by_time, cora=24)
+    group_buy_env.join(by_number, cora=20)
+    with pytest.raises(InvalidInputError, match="only 4 pieces left"):
+        group_buy_env.join(by_number, dora=5)
+    group_buy_env.join(by_number, dora=4)
+    assert group_buy_env.view_group_buy("dora", by_number)["state"] == "bought"
+    group_buy_env.advance_time(2 * 24 * 60 - 5)
+    assert group_buy_env.view_group_buy("cora", by_time)["state"] == "open"
+    group_buy_env.advance_time(6)
+    assert group_buy_env.view_group_buy("cora", by_time)["state"] == "open", "what was sent in time may be on its way"
+    with pytest.raises(InvalidInputError, match="has closed"):
+        group_buy_env.join(by_time, dora=1)
+    group_buy_env.advance_time(group_buy_environment.GRACE_MINUTES)
+    assert group_buy_env.view_group_buy("cora", by_time)["state"] == "bought"
+
+
+def test_leaving_requires_permission_and_an_open_group_buy(group_buy_env: GroupBuyEnvironment) -> None:
+    binding, non_binding = group_buy_env.open_group_buy(), group_buy_env.open_group_buy(may_leave=True, title="Oil")
+    group_buy_env.join(binding, cora=24)
+    group_buy_env.join(non_binding, cora=20, dora=24)
+    with pytest.raises(InvalidInputError, match="stays in it"):
+        group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=binding)
+    share = group_buy_env.view_group_buy("cora", binding)["share"]["order"]
+    with pytest.raises(InvalidInputError, match="stays in it"):
+        group_buy_env.do("cora", order_operations.submit_order_event, order=share, side="buyer", step="cancel")
+    group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
+    details = group_buy_env.view_group_buy("cora", non_binding)
+    assert (details["taken"], details["members"], details["share"]) == (24, 1, None)
+    group_buy_env.join(non_binding, cora=2)
+    with pytest.raises(InvalidInputError, match="in this pool already"):
+        group_buy_env.join(non_binding, cora=2)
+    group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
+    group_buy_env.close_group_buy(non_binding)
+    with pytest.raises(InvalidInputError, match="bought for you"):
+        group_buy_env.do("dora", group_buy_operations.leave_group_buy, pool=non_binding)
+    with pytest.raises(NotFoundError, match="no share"):
+        group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
+
+
+def test_participant_can_leave_after_two_weeks_without_result(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy(days=1)
+    group_buy_env.join(group_buy, cora=24)
+    group_buy_env.net.offline.add("bert")
+    group_buy_env.net.clock.tick(15 * 24 * 60 - 60)
+    with pytest.raises(InvalidInputError, match="is being bought"):
+        group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
+    group_buy_env.net.clock.tick(120)
+    group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
+    assert group_buy_env.view_group_buy("cora", group_buy)["share"] is None
+
+
+def test_participant_can_leave_if_organizer_left_the_coop(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    with pytest.raises(InvalidInputError, match="stays in it"):
+        group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
+    group_buy_env.net.run_operation("bert", member_operations.leave_coop, why="I retire")
+    advance_time(group_buy_env.net, 2)
+    assert group_buy_env.net.run_operation("cora", group_buy_operations.list_group_buys)["pools"] == []
+    group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
+    assert group_buy_env.get_share_order("cora", group_buy)["status"] == "cancelled"
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"member": "bert"}, "your own goods"),
+        ({"sku": "water"}, "no article 'water'"),
+        ({"days": 0}, "open for 1 to"),
+        ({"least": 0}, "1 to 1000000 pieces"),
+        ({"least": 10**6}, "1 to 1000000 pieces"),
+        ({"spare": -1}, "1 to 1000000 pieces"),
+        ({"most": 23}, "full before there is enough"),
+        ({"price_each": "cheap"}, "cheap"),
+        ({"title": "x" * 600}, "cannot be published"),
+    ],
+)
+def test_invalid_group_buy_is_rejected(
+    group_buy_env: GroupBuyEnvironment, fields: dict[str, Any], message: str
+) -> None:
+    with pytest.raises((InvalidInputError, NotFoundError), match=message):
+        group_buy_env.open_group_buy(**fields)
+
+
+def test_organizer_needs_a_delivery_address(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy_env.do("bert", inventory_operations.set_profile, profile={"name": "bert"})
+    with pytest.raises(InvalidInputError, match="where the goods shall go"):
+        group_buy_env.open_group_buy()
+
+
+def test_group_buy_is_found_by_name_prefix(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    assert group_buy.startswith("olive-oil-bottle-")
+    assert group_buy_env.view_group_buy("cora", "olive")["pool"] == group_buy
+    group_buy_env.open_group_buy()
+    with pytest.raises(InvalidInputError, match="Several pools"):
+        group_buy_env.view_group_buy("cora", "olive")
+    with pytest.raises(NotFoundError, match="no pool"):
+        group_buy_env.view_group_buy("cora", "water")
+    assert len(group_buy_env.net.run_operation("dora", group_buy_operations.list_group_buys)["pools"]) == 2
+    with pytest.raises(InvalidInputError, match="still missing: 24"):
+        group_buy_env.close_group_buy(group_buy)
+    with pytest.raises(InvalidInputError, match="Only the organiser"):
+        group_buy_env.do("cora", group_buy_operations.close_group_buy, pool=group_buy)

@@ -1,0 +1,398 @@
+"""Tests for group buy failures: participants never owe more than their share of what was bought."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode import treasury
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.governance.members import operations as member_operations
+from coopnode.inventory import operations as inventory_operations
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.governance.charter import DAY_MS
+from coopnode.protocol.governance.state import DORMANT
+from coopnode.protocol.messaging import messages as messages_module
+from coopnode.protocol.orders import group_buys
+from coopnode.protocol.treasury import sales
+from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.group_buys import service as group_buy_service
+from coopnode.sales.orders import buyer
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.storage import Transaction
+from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+from tests.support.voting import advance_time, get_coop_state, run_poll
+from tests.unit.sales import group_buy_environment
+from tests.unit.sales.group_buy_environment import OIL, GroupBuyEnvironment
+from tests.unit.treasury.test_reports import publish_all_accounts, set_policy
+
+DAY_MINUTES = 24 * 60
+
+
+@pytest.fixture
+def group_buy_env(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
+    environment = group_buy_environment.create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+def get_share_outcome(group: GroupBuyEnvironment, name: str, group_buy: str) -> tuple[str, str]:
+    """Return the status of a member's share and the text of its last event."""
+    order = group.get_share_order(name, group_buy)
+    return order["status"], order["history"][-1]["text"]
+
+
+def get_supplier_statuses(group: GroupBuyEnvironment) -> list[str]:
+    """Return the statuses of anna's orders."""
+    return [item["status"] for item in group.net.run_operation("anna", order_operations.list_orders)["orders"]]
+
+
+def test_group_buy_below_minimum_is_cancelled_at_no_cost(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy(days=1)
+    group_buy_env.join(group_buy, cora=12, dora=11)
+    assert group_buy_env.view_group_buy("cora", group_buy)["missing"] == 1
+    group_buy_env.advance_time(DAY_MINUTES)
+    group_buy_env.advance_time(group_buy_environment.GRACE_MINUTES)
+    assert (
+        group_buy_env.view_group_buy("cora", group_buy)["state"],
+        group_buy_env.view_group_buy("cora", group_buy)["why"],
+    ) == ("off", "missed")
+    assert get_share_outcome(group_buy_env, "cora", group_buy) == (
+        "refused",
+        group_buy_service.CANCELLATION_MESSAGES["missed"],
+    )
+    assert get_supplier_statuses(group_buy_env) == []
+
+
+def test_member_who_left_before_closing_is_excluded(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=12, dora=24)
+    group_buy_env.net.run_operation("cora", member_operations.leave_coop, why="I retire")
+    advance_time(group_buy_env.net, 2)
+    group_buy_env.close_group_buy(group_buy)
+    assert [
+        (item["member_name"], item["status"]) for item in group_buy_env.view_group_buy("bert", group_buy)["shares"]
+    ] == [
+        ("cora", "refused"),
+        ("dora", "accepted"),
+    ]
+
+
+def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=10, dora=14)
+    group_buy_env.net.offline.add("anna")
+    group_buy_env.close_group_buy(group_buy)
+    group_buy_env.net.offline.clear()
+    group_buy_env.net.run_operation("cora", member_operations.leave_coop, why="I retire")
+    advance_time(group_buy_env.net, 2)
+    group_buy_env.post.retry_now("bert")
+    group_buy_env.advance_time(1)
+    assert [(item["pieces"], item["status"]) for item in group_buy_env.view_group_buy("bert", group_buy)["shares"]] == [
+        (10, "refused"),
+        (14, "accepted"),
+    ]
+    assert group_buy_env.get_share_order("dora", group_buy)["sum"]["total"]["minor"] == 12_700 * 14 // 24 + 1, (
+        "no more than its part"
+    )
+
+
+def test_dormant_member_keeps_their_share(group_buy_env: GroupBuyEnvironment) -> None:
+    votes = dict.fromkeys(("anna", "bert", "cora", "dora"), "yes")
+    run_poll(group_buy_env.net, votes, effect={"what": "set", "name": "dormant_ms", "value": DAY_MS})
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    del votes["cora"]
+    run_poll(group_buy_env.net, votes)
+    group_buy_env.net.clock.tick(DAY_MINUTES)
+    run_poll(group_buy_env.net, votes)
+    assert get_coop_state(group_buy_env.net).members[group_buy_env.net["cora"].member_id].status == DORMANT
+    group_buy_env.close_group_buy(group_buy)
+    assert group_buy_env.get_share_order("cora", group_buy)["status"] == "accepted"
+
+
+def test_huge_price_does_not_crash_the_node(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy(price_each="9999999999999.99", least=1, own=10)
+    group_buy_env.join(group_buy, cora=500_000)
+    assert group_buy_env.view_group_buy("cora", group_buy)["share"]["is_in"]
+    group_buy_env.close_group_buy(group_buy)
+    assert group_buy_env.view_group_buy("cora", group_buy)["state"] == "off"
+
+
+def test_offline_supplier_cancels_the_group_buy_after_a_week(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    group_buy_env.net.offline.add("anna")
+    group_buy_env.close_group_buy(group_buy)
+    group_buy_env.advance_time(6 * DAY_MINUTES)
+    assert (
+        group_buy_env.view_group_buy("cora", group_buy)["state"],
+        group_buy_env.get_share_order("cora", group_buy)["status"],
+    ) == ("buying", "asked")
+    group_buy_env.advance_time(2 * DAY_MINUTES)
+    assert get_share_outcome(group_buy_env, "cora", group_buy) == (
+        "refused",
+        group_buy_service.CANCELLATION_MESSAGES["silent"],
+    )
+    group_buy_env.net.offline.clear()
+    group_buy_env.post.retry_now("bert")
+    group_buy_env.advance_time(1)
+    assert get_supplier_statuses(group_buy_env) == ["cancelled"]
+
+
+def test_supplier_returning_in_time_accepts_the_order(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    group_buy_env.net.offline.add("anna")
+    group_buy_env.close_group_buy(group_buy)
+    group_buy_env.advance_time(2 * DAY_MINUTES)
+    group_buy_env.net.offline.clear()
+    group_buy_env.post.retry_now("bert")
+    group_buy_env.advance_time(1)
+    assert (get_supplier_statuses(group_buy_env), group_buy_env.get_share_order("cora", group_buy)["status"]) == (
+        ["accepted"],
+        "accepted",
+    )
+
+
+@pytest.mark.parametrize(("price_minor", "status"), [(6_111, "refused"), (6_000, "accepted")])
+def test_price_drop_is_passed_on_and_price_rise_cancels(
+    group_buy_env: GroupBuyEnvironment, price_minor: int, status: str
+) -> None:
+    group_buy = group_buy_env.open_group_buy(price_each="5.30")  # 24 bottles for 127.20.
+    group_buy_env.join(group_buy, cora=24)
+    listing = OIL | {"price_minor": price_minor + 100, "price_steps": [[2, price_minor]]}
+    group_buy_env.net.run_operation(
+        "anna", inventory_operations.add_listing, sku="oil", listing=listing, quantity_milli=9_000
+    )
+    group_buy_env.close_group_buy(group_buy)
+    order = group_buy_env.get_share_order("cora", group_buy)
+    assert order["status"] == status
+    if status == "accepted":
+        assert order["sum"]["total"]["minor"] == 2 * price_minor + 500
+    else:
+        assert order["history"][-1]["text"] == group_buy_service.CANCELLATION_MESSAGES["dearer"]
+        assert get_supplier_statuses(group_buy_env) == ["cancelled"]
+
+
+def test_sold_out_product_cancels_the_group_buy(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    group_buy_env.net.run_operation("anna", inventory_operations.set_stock, sku="oil", quantity_milli=1_000)
+    group_buy_env.close_group_buy(group_buy)
+    assert get_share_outcome(group_buy_env, "cora", group_buy) == (
+        "refused",
+        group_buy_service.CANCELLATION_MESSAGES["dearer"],
+    )
+
+
+def test_shares_are_cancelled_when_the_supplier_cancels(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    group_buy_env.close_group_buy(group_buy)
+    (order,) = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"]
+    group_buy_env.do("anna", order_operations.submit_order_event, order=order["thread"], side="seller", step="cancel")
+    assert get_share_outcome(group_buy_env, "cora", group_buy) == (
+        "cancelled",
+        group_buy_service.CANCELLATION_MESSAGES["refused"],
+    )
+
+
+def test_organizer_can_cancel(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    group_buy_env.do("bert", group_buy_operations.close_group_buy, pool=group_buy, off=True)
+    assert get_share_outcome(group_buy_env, "cora", group_buy) == (
+        "refused",
+        group_buy_service.CANCELLATION_MESSAGES["off"],
+    )
+
+
+# Recovery from backups
+
+
+def back_up_organizer(group: GroupBuyEnvironment) -> None:
+    group.net.back_up("bert", "backup")
+    group.net.start("bert")
+    group.net.connect("bert")
+
+
+def restore_organizer(group: GroupBuyEnvironment) -> None:
+    group.post.run_maintenance()
+    group.net.connect("bert")
+    group.net.stop("bert")
+    group.net.restore("bert", "backup")
+    group.net.start("bert")
+    group.net.connect("bert")
+    for _ in range(3):
+        group.post.publish_contacts()
+        group.post.deliver_all()
+        group.advance_time(1)
+
+
+def test_restored_organizer_does_not_order_twice(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy(own=4)
+    group_buy_env.join(group_buy, cora=10)
+    back_up_organizer(group_buy_env)
+    group_buy_env.join(group_buy, dora=10)
+    group_buy_env.close_group_buy(group_buy)
+    before = [group_buy_env.get_share_order(name, group_buy)["sum"] for name in ("cora", "dora")]
+    restore_organizer(group_buy_env)
+    group_buy_env.advance_time(20 * DAY_MINUTES)
+    assert get_supplier_statuses(group_buy_env) == ["accepted"]
+    assert group_buy_env.view_group_buy("bert", group_buy)["state"] == "bought"
+    assert [(item["pieces"], item["status"]) for item in group_buy_env.view_group_buy("bert", group_buy)["shares"]] == [
+        (10, "accepted"),
+        (10, "accepted"),
+    ]
+    assert [group_buy_env.get_share_order(name, group_buy)["sum"] for name in ("cora", "dora")] == before
+
+
+def test_restore_while_supplier_is_offline_sends_no_second_request(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    back_up_organizer(group_buy_env)
+    group_buy_env.net.offline.add("anna")
+    group_buy_env.close_group_buy(group_buy)
+    restore_organizer(group_buy_env)
+    assert group_buy_env.view_group_buy("cora", group_buy)["state"] == "buying"
+    group_buy_env.net.offline.clear()
+    group_buy_env.net.connect("bert")
+    group_buy_env.advance_time(8 * DAY_MINUTES)
+    assert (get_supplier_statuses(group_buy_env), get_share_outcome(group_buy_env, "cora", group_buy)) == (
+        [],
+        ("refused", group_buy_service.CANCELLATION_MESSAGES["silent"]),
+    )
+
+
+# Misbehaving nodes
+
+
+def request_raw_share(
+    group: GroupBuyEnvironment, name: str, group_buy: str, *items: tuple[str, int], seat: int = 0
+) -> Any:
+    """Request a share without the joining node's validation."""
+    bert = group.net["bert"].member_id
+
+    def write(tables: Transaction, core: NodeContext) -> tuple[bytes, PostCommit]:
+        box = MessageBox(tables, core)
+        agreed = PriceLimit(10_000, "EUR")
+        return buyer.request_quote(
+            box, bert, items, {"pool": group_buy}, {}, bytes(16), seat=seat, price_limit=agreed
+        ), box.post_commit
+
+    thread_id = group.do(name, write)
+    return group.net.run_operation("bert", order_operations.show_order, order=thread_id.hex())
+
+
+def test_invalid_share_request_is_rejected(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy(most=30)
+    for details, reason in (
+        (
+            request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 1), seat=1),
+            group_buy_service.INVALID_SHARE_MESSAGE,
+        ),
+        (
+            request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 1), ("oil", 1)),
+            group_buy_service.INVALID_SHARE_MESSAGE,
+        ),
+        (request_raw_share(group_buy_env, "cora", group_buy, ("oil", 1)), group_buy_service.INVALID_SHARE_MESSAGE),
+        (request_raw_share(group_buy_env, "cora", "other", ("other", 1)), group_buy_service.CLOSED_MESSAGE),
+        (request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 31)), group_buy_service.FULL_MESSAGE),
+    ):
+        assert (details["status"], details["history"][-1]["text"]) == ("refused", reason)
+    group_buy_env.join(group_buy, dora=24)
+    group_buy_env.close_group_buy(group_buy)
+    late = request_raw_share(group_buy_env, "cora", group_buy, (group_buy, 1))
+    assert (late["status"], late["history"][-1]["text"]) == ("refused", group_buy_service.CLOSED_MESSAGE)
+    assert group_buy_env.view_group_buy("cora", group_buy)["taken"] == 24
+
+
+@pytest.mark.parametrize("is_checked", [True, False])
+def test_organizer_cannot_charge_more_than_agreed(
+    group_buy_env: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch, is_checked: bool
+) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    monkeypatch.setattr(
+        group_buy_service, "split_amount", lambda pieces, amount: group_buys.split_amount(pieces, 2 * amount)
+    )
+    if not is_checked:
+        monkeypatch.setattr(group_buys, "is_quote_within_limit", lambda *_: True)
+    group_buy_env.close_group_buy(group_buy)
+    assert group_buy_env.get_share_order("cora", group_buy)["status"] == ("quoted" if is_checked else "accepted")
+
+
+def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironment) -> None:
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=24)
+    group_buy_env.close_group_buy(group_buy)
+    supplier_order, shares = (
+        group_buy_env.net.run_operation(name, order_operations.list_orders)["orders"][0]["thread"]
+        for name in ("anna", "bert")
+    )
+    group_buy_env.do("anna", order_operations.submit_order_event, order=supplier_order, side="seller", step="parcel")
+    group_buy_env.do("bert", order_operations.submit_order_event, order=supplier_order, side="buyer", step="receive")
+    group_buy_env.do(
+        "bert",
+        order_operations.submit_order_event,
+        order=shares,
+        side="seller",
+        step="parcel",
+        fields={"state": "ready"},
+    )
+    group_buy_env.do("cora", order_operations.submit_order_event, order=shares, side="buyer", step="receive")
+
+    def get_fees(thread_id: str) -> list[int]:
+        core = group_buy_env.net["bert"].context
+        thread = core.database.read(lambda tables: MessageBox(tables, core).load_thread(bytes.fromhex(thread_id)))
+        assert thread.first_message is not None
+        messages = messages_module.merge_messages(
+            thread.by_author[thread.first_message.recipients[0]], thread.by_author[thread.first_message.author]
+        )
+        return [sale.fee_minor for sale in sales.derive_order_sales(bytes.fromhex(thread_id), messages, lambda _: 100)]
+
+    assert get_fees(supplier_order) == [114]
+    assert get_fees(shares) == [0]
+
+
+def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnvironment) -> None:
+    set_policy(group_buy_env.net, "fee_bp", 100)
+    group_buy = group_buy_env.open_group_buy()
+    group_buy_env.join(group_buy, cora=14, dora=10)
+    group_buy_env.close_group_buy(group_buy)
+    supplier_order = group_buy_env.net.run_operation("anna", order_operations.list_orders)["orders"][0]["thread"]
+    shares = [
+        item["thread"] for item in group_buy_env.net.run_operation("bert", order_operations.list_orders)["orders"]
+    ]
+    group_buy_env.do("anna", order_operations.submit_order_event, order=supplier_order, side="seller", step="parcel")
+    group_buy_env.do("bert", order_operations.submit_order_event, order=supplier_order, side="buyer", step="receive")
+    for thread_id in shares:
+        group_buy_env.do(
+            "bert",
+            order_operations.submit_order_event,
+            order=thread_id,
+            side="seller",
+            step="parcel",
+            fields={"state": "ready"},
+        )
+        group_buy_env.do("bert", order_operations.submit_order_event, order=thread_id, side="seller", step="complete")
+    publish_all_accounts(group_buy_env.post)
+    (euros,) = group_buy_env.net.run_operation("dora", treasury.operations.show_treasury)["currencies"]
+    assert {item["member_name"]: item["fee"]["minor"] for item in euros["members"]} == {
+        "anna": 114,
+        "bert": 0,
+        "cora": 0,
+        "dora": 0,
+    }
+    core = group_buy_env.net["bert"].context
+    settled = core.database.read(
+        lambda tables: LedgerSnapshot(tables, core.require_membership()).reconcile(AccountingPeriod(0, 999_912))
+    )
+    organizer = settled.totals[core.member_id, "EUR"]
+    assert (organizer.shares_fee_minor, organizer.group_buy_fee_minor) == (113, 114)

@@ -1,0 +1,321 @@
+"""Tests for manual and automatic invoices and credit notes, their numbering and tax exemptions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.core.publisher import PublisherPhase
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.orders import numbering
+from coopnode.sales.orders import operations as order_operations
+from tests.unit.sales import order_environment
+from tests.unit.sales.invoices import en16931_rules
+from tests.unit.sales.order_environment import SALT, OrderEnvironment
+
+INVOICE_SETTINGS = {
+    "name": "Anna's Mill",
+    "address": "Mill Street 1",
+    "postcode": "10115",
+    "city": "Berlin",
+    "country": "de",
+    "vat_id": "DE 136695976",
+    "iban": "DE89 3704 0044 0532 0130 00",
+    "note": "Thank you!",
+}
+
+
+@pytest.fixture
+def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    environment = order_environment.create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+def update_settings(market: OrderEnvironment, **fields: Any) -> Any:
+    return market.net.run_operation("anna", invoice_operations.update_invoice_settings, said=fields)
+
+
+def export_document(market: OrderEnvironment, name: str, order: str, kind: str, number: str = "") -> str:
+    return str(
+        market.net.run_operation(name, invoice_operations.export_document, order=order, paper=kind, number=number)[
+            "ubl"
+        ]
+    )
+
+
+def list_documents(market: OrderEnvironment, order: str) -> list[tuple[str, str]]:
+    return [(item["paper"], item["number"]) for item in market.view_order("bert", order)["papers"]]
+
+
+def test_invoice_includes_seller_and_bank_details(order_env: OrderEnvironment) -> None:
+    settings = update_settings(order_env, **INVOICE_SETTINGS)
+    assert (settings["iban"], settings["vat_id"], settings["lacks"]) == ("DE89370400440532013000", "DE136695976", [])
+    order = order_env.buy()
+    order_env.send_event("anna", order, "bill")
+    xml = export_document(order_env, "anna", order, "invoice")
+    assert en16931_rules.find_violations(xml) == []
+    for expected in (">Anna's Mill<", ">DE89370400440532013000<", ">Thank you!<", ">Clara Muster<"):
+        assert expected in xml
+
+
+def test_both_sides_generate_identical_documents(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, **INVOICE_SETTINGS)
+    order = order_env.buy()
+    order_env.send_event("anna", order, "parcel", lines=[[0, 3]])
+    order_env.send_event("anna", order, "bill")
+    assert list_documents(order_env, order) == [
+        ("order", ""),
+        ("confirmation", ""),
+        ("parcel", "1"),
+        ("invoice", "2027-00001"),
+    ]
+    for kind, number in list_documents(order_env, order):
+        assert export_document(order_env, "anna", order, kind, number) == export_document(
+            order_env, "bert", order, kind, number
+        )
+
+
+def test_issued_invoice_is_unaffected_by_later_settings(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, **INVOICE_SETTINGS)
+    order = order_env.buy()
+    order_env.send_event("anna", order, "bill")
+    before = export_document(order_env, "anna", order, "invoice")
+    update_settings(order_env, city="Hamburg", iban="", note="")
+    assert export_document(order_env, "anna", order, "invoice") == before
+
+
+def test_seller_details_default_to_the_profile(order_env: OrderEnvironment) -> None:
+    settings = order_env.net.run_operation("anna", invoice_operations.show_invoice_settings)
+    assert settings["seller"] == {"name": "anna"}
+    assert settings["lacks"] == ["address", "city", "country", "tax_number"]
+    order = order_env.buy()
+    order_env.send_event("anna", order, "bill")
+    assert ">anna<" in export_document(order_env, "bert", order, "invoice")
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"iban": "DE00 1234"}, "is no IBAN"),
+        ({"bic": "X"}, "is no BIC"),
+        ({"vat_id": "136695976"}, "two letters of its country"),
+        ({"peppol": "DE136695976"}, "is no Peppol address"),
+        ({"exempt_code": "small"}, "is no code for a reason"),
+        ({"abroad": "everything"}, "'goods' or 'services'"),
+        ({"abroad": "goods"}, "you need a VAT id"),
+        ({"days": 400}, "up to 365 days"),
+        ({"prefix": "a b"}, "letters, digits"),
+        ({"country": "Germany"}, "cannot stand on an invoice"),
+        ({"colour": "red"}, "'colour' cannot stand"),
+        ({"days": "soon"}, "'days' cannot stand"),
+    ],
+)
+def test_invalid_invoice_settings_are_rejected(
+    order_env: OrderEnvironment, fields: dict[str, Any], message: str
+) -> None:
+    with pytest.raises(InvalidInputError, match=message):
+        update_settings(order_env, **fields)
+
+
+def test_rejected_invoice_leaves_no_gap_in_numbering(order_env: OrderEnvironment) -> None:
+    order, other = order_env.buy(), order_env.buy()
+    order_env.send_event("anna", order, "bill", lines=[[0, 1]])
+    with pytest.raises(InvalidInputError, match="no 5 packs left"):
+        order_env.send_event("anna", order, "bill", lines=[[0, 5]])
+    order_env.send_event("anna", other, "bill")
+    order_env.send_event("anna", order, "bill")
+    numbers = [
+        item["number"]
+        for item in (*order_env.view_order("anna", order)["bills"], *order_env.view_order("anna", other)["bills"])
+    ]
+    assert sorted(numbers) == ["2027-00001", "2027-00002", "2027-00003"]
+
+
+def test_restored_database_does_not_reuse_numbers(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    order_env.send_event("anna", order, "bill")
+    core = order_env.net["anna"].context
+    core.write(lambda tables: tables.meta.set_int("number invoice 2027", 0))  # Simulate an old backup.
+    order_env.send_event("bert", order, "say", text="Thanks!")
+    assert (
+        core.write(lambda tables: numbering.allocate_number(tables, numbering.INVOICE_SERIES, core.env.now_ms()))
+        == "2027-00002"
+    )
+
+
+@pytest.mark.parametrize("step", ["bill", "credit"])
+def test_unsynced_node_assigns_no_numbers(order_env: OrderEnvironment, step: str) -> None:
+    order = order_env.buy()
+    order_env.send_event("anna", order, "bill", lines=[[0, 1]])
+    order_env.send_event("bert", order, "cancel")
+    order_env.net["anna"].context.publisher.phase = PublisherPhase.BEHIND
+    with pytest.raises(NodeError, match="something twice"):
+        order_env.send_event("anna", order, step)
+
+
+def test_invalid_profile_does_not_consume_a_number(order_env: OrderEnvironment) -> None:
+    order_env.net.run_operation("anna", inventory_operations.set_profile, profile={"name": "Anna", "email": "-"})
+    update_settings(order_env, automatic=True)
+    order = order_env.buy()
+    order_env.send_event("anna", order, "parcel")
+    assert list_documents(order_env, order)[-1] == ("invoice", "2027-00001")
+
+
+def test_invoice_is_issued_automatically_on_shipment(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, automatic=True, prefix="A-")
+    order = order_env.buy()
+    assert list_documents(order_env, order) == [("order", ""), ("confirmation", "")]
+    order_env.send_event("anna", order, "parcel", lines=[[0, 2]])
+    order_env.send_event("anna", order, "parcel")
+    invoices = order_env.view_order("bert", order)["bills"]
+    assert [(item["number"], item["sum"]["total"]["minor"]) for item in invoices] == [
+        ("A-2027-00001", 500),
+        ("A-2027-00002", 450),
+    ]
+    order_env.send_event("anna", order, "take_back", lines=[[1, 1]])
+    assert list_documents(order_env, order)[-1] == ("credit", "A-2027-00003")
+
+
+def test_manually_credited_items_are_not_invoiced_again(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, automatic=True)
+    order = order_env.buy()
+    order_env.send_event("anna", order, "parcel")
+    order_env.send_event("anna", order, "credit", lines=[[0, 1]])  # One bag was torn, and the buyer keeps it.
+    order_env.send_event("bert", order, "receive")
+    assert [kind for kind, _ in list_documents(order_env, order)].count("invoice") == 1
+
+
+def test_invoice_is_voided_and_reissued(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, automatic=True)
+    order = order_env.buy()
+    order_env.send_event("anna", order, "parcel")
+    order_env.send_event("anna", order, "credit", lines=[[0, 1]])
+    order_env.post.execute("anna", invoice_operations.void_invoice, order=order, text="The address was wrong.")
+    with pytest.raises(InvalidInputError, match="has been taken back"):
+        order_env.post.execute("anna", invoice_operations.void_invoice, order=order)
+    with pytest.raises(InvalidInputError, match="no such invoice"):
+        order_env.post.execute("anna", invoice_operations.void_invoice, order=order, invoice="7")
+    update_settings(order_env, city="Bern")
+    order_env.send_event("anna", order, "bill")
+    details = order_env.view_order("bert", order)
+    assert [item["sum"]["total"]["minor"] for item in (*details["bills"], *details["credits"])] == [950, 950, 250, 700]
+    assert ">Bern<" in export_document(order_env, "bert", order, "invoice")
+
+
+def test_exempt_seller_cannot_invoice_taxed_goods(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, exempt="Small business, no VAT is charged.", automatic=True)
+    order = order_env.buy()
+    order_env.send_event("anna", order, "parcel")
+    assert list_documents(order_env, order)[-1] == (
+        "parcel",
+        "1",
+    )  # The shipment goes out, but no invoice is issued automatically.
+    with pytest.raises(InvalidInputError, match="were sold with tax"):
+        order_env.send_event("anna", order, "bill")
+
+
+@pytest.mark.parametrize(
+    ("abroad", "code", "reason"), [("goods", "K", "Intra-Community supply"), ("services", "AE", "Reverse charge")]
+)
+def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
+    order_env: OrderEnvironment, abroad: str, code: str, reason: str
+) -> None:
+    update_settings(order_env, **INVOICE_SETTINGS, abroad=abroad, peppol="9930:DE136695976")
+    order_env.net.run_operation(
+        "bert", invoice_operations.update_invoice_settings, said={"vat_id": "ATU12345678", "peppol": "9914:ATU12345678"}
+    )
+    order = order_env.buy()
+    details = order_env.view_order("anna", order)
+    assert (details["status"], details["untaxed"], details["vat_id"]) == ("ordered", code, "ATU12345678")
+    assert details["sum"]["total"]["minor"] == 3 * 234 + 2 * 84, "2.50 and 1.00 without 7 and 19 %"
+    order_env.send_event("anna", order, "accept")
+    order_env.send_event("anna", order, "bill")
+    xml = export_document(order_env, "anna", order, "invoice")
+    assert en16931_rules.find_violations(xml) == []
+    for expected in (f">{reason}<", f"<cbc:ID>{code}<", 'schemeID="9930">DE136695976<', 'schemeID="9914">ATU12345678<'):
+        assert expected in xml
+    assert xml == export_document(order_env, "bert", order, "invoice")
+
+
+def test_export_outside_the_eu_is_tax_exempt(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, **INVOICE_SETTINGS, exports=True)
+    price_limit = {"most_minor": 950, "currency": "EUR", "way": "parcel"}
+    order = order_env.buy(where={"country": "CH"}, agreed=price_limit)
+    details = order_env.view_order("anna", order)
+    assert (details["status"], details["untaxed"], details["sum"]["total"]["minor"]) == (
+        "accepted",
+        "G",
+        3 * 234 + 2 * 84,
+    )
+    order_env.send_event("anna", order, "bill")
+    xml = export_document(order_env, "bert", order, "invoice")
+    assert en16931_rules.find_violations(xml) == []
+    assert "VATEX-EU-G" in xml
+
+
+def test_invoice_mixes_reverse_charge_and_taxed_lines(order_env: OrderEnvironment) -> None:
+    update_settings(order_env, **INVOICE_SETTINGS, reverse="scrap")
+    order_env.net.run_operation(
+        "anna", inventory_operations.add_listing, sku="salt", listing=SALT | {"tags": ["scrap"]}
+    )
+    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, said={"vat_id": "DE123456789"})
+    order = order_env.buy()
+    order_env.send_event("anna", order, "accept")
+    order_env.send_event("anna", order, "bill")
+    xml = export_document(order_env, "anna", order, "invoice")
+    assert en16931_rules.find_violations(xml) == []
+    assert "<cbc:ID>AE<" in xml
+    assert order_env.view_order("anna", order)["sum"]["total"]["minor"] == 3 * 250 + 2 * 84
+
+
+@pytest.mark.parametrize("fields", [{}, {"where": {"vat_id": "ATU12345678"}}])
+def test_erasing_customer_data_removes_the_vat_id(order_env: OrderEnvironment, fields: dict[str, Any]) -> None:
+    if not fields:
+        order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, said={"vat_id": "ATU12345678"})
+    order = order_env.buy(**fields)
+    order_env.send_event("anna", order, "bill")
+    assert "ATU12345678" in export_document(order_env, "anna", order, "invoice")
+    order_env.net.run_operation("anna", order_operations.erase_customer_data, order=order)
+    messages = order_env.net["anna"].context.database.read(
+        lambda tables: tables.messages.list_thread(bytes.fromhex(order))
+    )
+    assert not any(b"ATU12345678" in item for item in messages)
+    assert order_env.view_order("anna", order)["vat_id"] == ""
+
+
+@pytest.mark.parametrize("vat_id", ["DE123456789", ""])
+def test_domestic_and_private_buyers_pay_tax(order_env: OrderEnvironment, vat_id: str) -> None:
+    update_settings(order_env, **INVOICE_SETTINGS, abroad="goods")
+    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, said={"vat_id": vat_id})
+    details = order_env.view_order("anna", order_env.buy())
+    assert (details["status"], details["untaxed"], details["sum"]["total"]["minor"]) == ("accepted", "", 950)
+
+
+def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderEnvironment) -> None:
+    for sku in ("flour", "salt"):
+        order_env.net.run_operation(
+            "anna",
+            inventory_operations.add_listing,
+            sku=sku,
+            listing={"title": sku, "price_minor": 100, "currency": "EUR"},
+        )
+    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, said={"vat_id": "ATU12345678"})
+    order = order_env.buy()
+    order_env.send_event("anna", order, "bill")
+    xml = export_document(order_env, "anna", order, "invoice")
+    assert en16931_rules.find_violations(xml) == []
+    assert "VATEX-EU-O" in xml
+
+
+def test_missing_or_unknown_document_is_reported(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    with pytest.raises(NotFoundError, match="no such paper"):
+        export_document(order_env, "anna", order, "invoice")
+    with pytest.raises(InvalidInputError, match="There are: order, confirmation"):
+        export_document(order_env, "anna", order, "letter")

@@ -1,0 +1,63 @@
+"""In-memory co-op for order tests."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.shipping import operations as shipping_operations
+from tests.support.members import InMemoryCoop
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+
+CUSTOMER = {"name": "Clara Muster", "address": "Mill Lane 3", "postcode": "6000", "city": "Lucerne", "country": "CH"}
+FLOUR = {"title": "Flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700}
+SALT = {"title": "Salt", "price_minor": 100, "currency": "EUR", "tax_bp": 1_900}
+
+
+@dataclass
+class OrderEnvironment:
+    """Anna sells flour and salt with free shipping, and bert buys."""
+
+    net: InMemoryCoop
+    post: FakeTransport
+
+    def buy(self, *items: tuple[str, int], **options: Any) -> str:
+        """Place an order from bert to anna and return its thread ID."""
+        arguments = {"person": CUSTOMER, "agreed": {"most_minor": 100_000, "currency": "EUR"}} | options
+        anna = self.net["anna"].member_id.hex()
+        lines = [list(item) for item in items or (("flour", 3), ("salt", 2))]
+        return str(
+            self.post.execute("bert", order_operations.buy_from_member, member=anna, items=lines, **arguments)["thread"]
+        )
+
+    def send_event(self, name: str, order: str, step: str, **fields: Any) -> Any:
+        """Send an order event as the named member."""
+        return self.post.execute(name, order_operations.submit_order_event, order=order, step=step, said=fields)
+
+    def view_order(self, name: str, order: str) -> Any:
+        """Return an order as the named member sees it."""
+        return self.net.run_operation(name, order_operations.show_order, order=order)
+
+    def list_orders(self, name: str, **filters: Any) -> Any:
+        """Return the named member's order list."""
+        return self.net.run_operation(name, order_operations.list_orders, **filters)
+
+
+def create_environment(folder: Path, *, auto_accept: bool = True) -> OrderEnvironment:
+    """Create the co-op and stock anna's products."""
+    net = InMemoryCoop(folder)
+    net.create_coop("anna", "bert")
+    post = FakeTransport(net)
+    post.publish_contacts()
+    if not auto_accept:
+        core = net["anna"].context
+        core.config = replace(core.config, accept_orders=False)
+    for sku, listing in (("flour", FLOUR), ("salt", SALT)):
+        net.run_operation("anna", inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=50_000)
+    net.run_operation(
+        "anna", shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 0, "currency": "EUR"}
+    )
+    return OrderEnvironment(net, post)

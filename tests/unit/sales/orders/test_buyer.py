@@ -1,0 +1,93 @@
+"""Check that a buyer's node confirms a quote automatically only within the buyer's price limit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.inventory import operations as inventory_operations
+from tests.unit.sales import order_environment
+from tests.unit.sales.order_environment import CUSTOMER, FLOUR, OrderEnvironment
+
+
+@pytest.fixture
+def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    environment = order_environment.create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+@pytest.mark.parametrize(
+    ("price_limit", "status"),
+    [
+        ({"most_minor": 500, "currency": "EUR"}, "accepted"),
+        ({"most_minor": 499, "currency": "EUR"}, "quoted"),
+        ({"most_minor": 500, "currency": "CHF"}, "quoted"),
+        ({"most_minor": 500, "currency": "EUR", "way": "by drone"}, "quoted"),
+        (None, "quoted"),
+    ],
+    ids=["as agreed", "dearer", "another currency", "another way", "nothing agreed"],
+)
+def test_quote_is_confirmed_only_within_the_price_limit(
+    order_env: OrderEnvironment, price_limit: object, status: str
+) -> None:
+    order = order_env.buy(("flour", 2), agreed=price_limit)
+    assert order_env.view_order("bert", order)["status"] == status
+
+
+def test_order_completes_when_offline_seller_returns(order_env: OrderEnvironment) -> None:
+    order_env.net.offline.add("anna")
+    order = order_env.buy(("flour", 2))
+    details = order_env.view_order("bert", order)
+    assert (details["status"], [message["trouble"] for message in details["outgoing"]]) == ("asked", ["away"])
+    order_env.net.offline.clear()
+    order_env.net.clock.tick(10)
+    order_env.post.deliver_all()
+    assert order_env.view_order("bert", order)["status"] == "accepted"
+
+
+@pytest.mark.parametrize(("days", "status"), [(6, "accepted"), (8, "quoted")])
+def test_price_limit_expires(order_env: OrderEnvironment, days: int, status: str) -> None:
+    order_env.net.offline.add("anna")
+    order = order_env.buy(("flour", 2))
+    order_env.net.offline.clear()
+    order_env.net.clock.tick(days * 24 * 60)
+    order_env.post.retry_now("bert")
+    order_env.post.deliver_all()
+    details = order_env.view_order("bert", order)
+    assert (details["status"], details["waits_for"]) == (status, "order" if status == "quoted" else "")
+
+
+def test_mixed_currencies_are_not_combined(order_env: OrderEnvironment) -> None:
+    order_env.net.run_operation(
+        "anna",
+        inventory_operations.add_listing,
+        sku="cheese",
+        listing=FLOUR | {"currency": "CHF"},
+        quantity_milli=5_000,
+    )
+    details = order_env.view_order("bert", order_env.buy(("flour", 1), ("cheese", 1)))
+    assert (details["status"], details["quote"]["lacks"]) == ("quoted", [["cheese", "other_currency"]])
+
+
+def test_customer_details_are_sent_only_with_the_order(order_env: OrderEnvironment) -> None:
+    order = order_env.buy(("flour", 1), agreed=None)
+    assert order_env.view_order("anna", order)["person"] == {}
+    order_env.send_event("bert", order, "order", delivery=1)
+    assert order_env.view_order("anna", order)["person"] == {"name": CUSTOMER["name"]}, (
+        "who fetches the goods needs no address"
+    )
+    stored_limit = order_env.net["bert"].context.database.read(
+        lambda tables: tables.orders.get_price_limit(bytes.fromhex(order))
+    )
+    assert stored_limit is None
+
+
+def test_invalid_order_request_is_rejected(order_env: OrderEnvironment) -> None:
+    with pytest.raises(InvalidInputError, match="cannot be ordered"):
+        order_env.buy(("flour", 0))
+    with pytest.raises(InvalidInputError, match="does not fit"):
+        order_env.buy(("flour", 1), person={"name": 7})

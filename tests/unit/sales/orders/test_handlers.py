@@ -1,0 +1,123 @@
+"""Tests for order lists: pending actions, search and unread events."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.sales.orders import operations as order_operations
+from tests.unit.sales import order_environment
+from tests.unit.sales.order_environment import OrderEnvironment
+
+
+@pytest.fixture
+def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    environment = order_environment.create_environment(tmp_path, auto_accept=False)
+    yield environment
+    environment.net.close()
+
+
+def get_pending_action(market: OrderEnvironment) -> str:
+    (row,) = market.list_orders("anna")["orders"]
+    return str(row["waits_for"])
+
+
+def test_order_shows_the_sellers_next_action(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    assert get_pending_action(order_env) == "accept"
+    order_env.send_event("anna", order, "accept", lines=[[0, 3]])
+    assert get_pending_action(order_env) == "parcel"
+    order_env.send_event("bert", order, "pay", amount_minor=750)
+    assert get_pending_action(order_env) == "paid"
+    order_env.send_event("anna", order, "paid", amount_minor=750)
+    order_env.send_event("anna", order, "parcel")
+    assert get_pending_action(order_env) == ""
+    order_env.send_event("bert", order, "dispute", text="One bag is open.")
+    assert get_pending_action(order_env) == "say"
+    order_env.send_event("anna", order, "say", text="Send it back, please.")
+    assert get_pending_action(order_env) == ""
+    order_env.send_event("bert", order, "return", lines=[[0, 1]], why="It is open.")
+    assert get_pending_action(order_env) == "take_back"
+    order_env.send_event("anna", order, "take_back", lines=[[0, 1]])
+    assert get_pending_action(order_env) == "refund"
+    order_env.send_event("anna", order, "refund", amount_minor=250)
+    assert get_pending_action(order_env) == ""
+
+
+def test_orders_are_searchable_by_number_customer_member_and_title(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    order_env.send_event("anna", order, "accept")
+    order_env.buy(("salt", 1), person={"name": "Dora"})
+    number = order_env.view_order("anna", order)["number"]
+    for text, expected_count in (
+        (number, 1),
+        ("muster", 1),
+        ("BERT", 2),
+        ("flour", 1),
+        ("salt", 2),
+        ("50%", 0),
+        ("", 2),
+    ):
+        assert order_env.list_orders("anna", text=text)["total"] == expected_count, text
+    assert [row["person"] for row in order_env.list_orders("anna", show="open", limit=1)["orders"]] == ["Dora"]
+    assert order_env.list_orders("anna", show="closed")["total"] == 0
+    with pytest.raises(InvalidInputError, match="shown by one of"):
+        order_env.list_orders("anna", show="nonsense")
+
+
+def test_customer_data_can_be_erased(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    order_env.net.run_operation("anna", order_operations.erase_customer_data, order=order)
+    order_env.send_event("anna", order, "accept")
+    assert order_env.view_order("anna", order)["person"] == {}
+    assert order_env.list_orders("anna", text="muster")["total"] == 0
+
+
+def test_only_counterparty_events_are_unread_and_each_once(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    order_env.send_event("anna", order, "say", text="Tomorrow?")
+    order_env.send_event("bert", order, "say", text="Yes.")
+    order_env.post.retry_now("bert")
+    order_env.post.deliver_all()
+    (row,) = order_env.list_orders("anna")["orders"]
+    assert row["news"] == ["order", "say"]
+    (row,) = order_env.list_orders("bert", side="buyer")["orders"]
+    assert row["news"] == ["say"]
+
+
+def test_late_event_is_shown_with_the_reason_it_was_ignored(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    order_env.net.offline.add("bert")
+    order_env.send_event("anna", order, "accept")
+    order_env.send_event("anna", order, "parcel", carrier="Post")
+    details = order_env.view_order("anna", order)
+    assert [row["member_name"] for row in details["outgoing"]] == ["bert", "bert"]
+    assert "Waits for bert since" in details["outgoing"][0]["said"]
+    order_env.send_event("bert", order, "cancel", why="Changed my mind")
+    order_env.net.offline.clear()
+    order_env.post.retry_now("anna")
+    order_env.post.retry_now("bert")
+    order_env.post.deliver_all()
+    last = order_env.view_order("anna", order)["history"][-1]
+    assert (last["said"], last["text"], last["reason"]) == ("Called off", "Changed my mind", "wrong_turn")
+    assert last["ignored"].startswith("It came too late")
+    assert order_env.view_order("bert", order)["status"] == "sent"
+
+
+def test_amount_defaults_to_the_outstanding_balance(order_env: OrderEnvironment) -> None:
+    order = order_env.buy()
+    order_env.send_event("anna", order, "accept")
+    order_env.send_event("bert", order, "pay")
+    assert order_env.view_order("anna", order)["said_paid"]["minor"] == 950
+    with pytest.raises(InvalidInputError, match="Nothing is open"):  # Simulates a double submission.
+        order_env.send_event("bert", order, "pay")
+    order_env.send_event("anna", order, "paid")
+    with pytest.raises(InvalidInputError, match="Nothing is open"):
+        order_env.send_event("anna", order, "refund")
+    order_env.send_event("anna", order, "cancel", lines=[[1, 2]])
+    order_env.send_event("anna", order, "refund")
+    details = order_env.view_order("bert", order)
+    assert (details["refunded"]["minor"], details["owed"]["minor"]) == (200, 0)

@@ -1,0 +1,100 @@
+"""Tests for tax exemptions and the resulting net prices."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, cast
+
+import pytest
+
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.invoices import service as invoice_service
+from coopnode.sales.orders import tax_exemptions
+from coopnode.sales.orders.quotes import QuoteDraft
+from coopnode.storage import Transaction, open_database
+
+INVOICE_SETTINGS = {"vat_id": "DE136695976", "abroad": "goods", "reverse": "scrap", "exports": True}
+SHIPPING, PICKUP = {"way": "send", "fee_minor": 119, "tax_bp": 1_900}, {"way": "fetch", "fee_minor": 0}
+
+
+@pytest.fixture
+def tables(tmp_path: Path) -> Iterator[Transaction]:
+    store = open_database(tmp_path / "node.db")
+    store.write(lambda tables: invoice_service.save_invoice_settings(tables, INVOICE_SETTINGS))
+    yield store._writer
+    store.close()
+
+
+class FakeSeller:
+    """A seller whose products are each tagged with their own SKU."""
+
+    def listing(self, sku: str) -> dict[str, Any]:
+        return {"tags": [sku]}
+
+
+def make_quote(tables: Transaction, request: dict[str, Any], vat_id: str = "", *lines: dict[str, Any]) -> QuoteDraft:
+    quote_lines = lines or ({"sku": "tea", "each_minor": 119, "tax_bp": 1_900},)
+    return tax_exemptions.apply_tax_exemption(
+        tables, cast(SellerTerms, FakeSeller()), request, vat_id, QuoteDraft("EUR", quote_lines, (), (SHIPPING, PICKUP))
+    )
+
+
+@pytest.mark.parametrize(
+    ("request_fields", "vat_id", "code"),
+    [
+        ({}, "ATU12345678", "K"),
+        ({"country": "AT"}, "ATU12345678", "K"),
+        ({"country": "GR"}, "EL123456789", "K"),
+        ({"country": "DE"}, "ATU12345678", ""),  # The goods stay in the country.
+        ({"country": "CH"}, "ATU12345678", ""),  # The buyer might pick the goods up.
+        ({"country": "CH", "brought": True}, "ATU12345678", "G"),
+        ({"country": "CH", "brought": True}, "", "G"),
+        ({"country": "AT", "brought": True}, "", ""),
+        ({"brought": True}, "", ""),
+        ({}, "DE123456789", ""),
+        ({}, "CHE123456789", ""),
+        ({}, "ATU1", ""),  # Invalid ID from a node that does not validate it.
+        ({"for_pool": "p"}, "ATU12345678", ""),
+        ({}, "", ""),
+    ],
+)
+def test_exemption_depends_on_destination_and_vat_id(
+    tables: Transaction, request_fields: dict[str, Any], vat_id: str, code: str
+) -> None:
+    quote = make_quote(tables, request_fields, vat_id)
+    assert (quote.exemption_category, quote.lines[0]["each_minor"]) == (code, 100 if code else 119)
+    assert [item["way"] for item in quote.shipping_methods] == (["send"] if code == "G" else ["send", "fetch"])
+    body = quote.to_body(0, None)
+    assert (body.get("export", False), body.get("untaxed", "")) == (code == "G", "" if code == "G" else code)
+
+
+def test_domestic_reverse_charge_applies_to_tagged_products(tables: Transaction) -> None:
+    tea, scrap = ({"sku": sku, "each_minor": 119, "tax_bp": 1_900} for sku in ("tea", "scrap"))
+    quote = make_quote(tables, {}, "DE123456789", tea, scrap)
+    assert [item["tax_bp"] for item in (*quote.lines, quote.shipping_methods[0])] == [1_900, 0, 1_900]
+    scrap_only = make_quote(tables, {}, "DE123456789", scrap)
+    assert (
+        scrap_only.exemption_category,
+        scrap_only.shipping_methods[0]["fee_minor"],
+        scrap_only.shipping_methods[0]["tax_bp"],
+    ) == ("AE", 100, 0)
+    book = {"sku": "book", "each_minor": 100, "tax_bp": 0}
+    assert make_quote(tables, {}, "DE123456789", book, scrap).exemption_category == "", (
+        "nobody could tell the two on an invoice"
+    )
+    assert make_quote(tables, {}, "", scrap).exemption_category == ""
+
+
+def test_included_tax_is_removed_from_prices_and_fees(tables: Transaction) -> None:
+    quote = make_quote(
+        tables,
+        {},
+        "ATU12345678",
+        {"sku": "a", "each_minor": 119, "list_minor": 238, "tax_bp": 1_900},
+        {"sku": "b", "each_minor": 100, "tax_bp": 700, "tax_included": False},
+        {"sku": "c", "each_minor": 100},
+    )
+    assert [item["each_minor"] for item in quote.lines] == [100, 100, 100]
+    assert quote.lines[0]["list_minor"] == 200
+    assert [(item["fee_minor"], item["tax_bp"]) for item in quote.shipping_methods] == [(100, 0), (0, 0)]

@@ -1,0 +1,90 @@
+"""Tests for offering and ordering consolidated delivery of a multi-seller cart."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.cart import checkout, estimate
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.cart.models import CartItem, ShoppingCart
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.shipping import consolidation, pickup_operations
+from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.storage import Transaction
+from tests.support.members import InMemoryCoop
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+
+SHIPPING_TERMS = {"fee_minor": 590, "currency": "EUR"}
+BIKE = {"fee_minor": 200, "per_stop_minor": 100, "per_km_minor": 50, "currency": "EUR", "within_m": 10_000}
+DESTINATION = {"place": {"lat_e7": 520_100_000, "lon_e7": 130_000_000}}
+
+
+@pytest.fixture
+def post(tmp_path: Path) -> Iterator[FakeTransport]:
+    """Return a co-op in which anna and bert sell, hub runs a pickup route and guests order through carl's node."""
+    net = InMemoryCoop(tmp_path)
+    net.create_coop("anna", "bert", "hub", "carl")
+    transport = FakeTransport(net)
+    transport.publish_contacts()
+    for number, name in enumerate(("hub", "anna", "bert")):
+        place = {"lat_e7": 520_000_000 + number * 40_000, "lon_e7": 130_000_000}
+        net.run_operation(name, inventory_operations.set_profile, profile={"name": name.capitalize(), "place": place})
+    for name in ("anna", "bert"):
+        listing = {"title": f"Flour of {name}", "price_minor": 250, "currency": "EUR", "weight_g": 1_000}
+        net.run_operation(name, inventory_operations.add_listing, sku="flour", listing=listing, quantity_milli=10_000)
+        net.run_operation(name, shipping_operations.set_shipping_method, way="Parcel", said=SHIPPING_TERMS)
+    net.run_operation("hub", pickup_operations.set_pickup_route, name="cargo bike", said=BIKE)
+    yield transport
+    net.close()
+
+
+def estimate_with_route(net: InMemoryCoop, where: dict[str, Any], **options: Any) -> tuple[Any, Any]:
+    """Return the parts of a cart with flour from both sellers, and the route offered for it."""
+    core = net["carl"].context
+    cart = ShoppingCart(**options).add_items(CartItem(net[name].member_id, "flour", 2) for name in ("anna", "bert"))
+
+    def read(tables: Transaction) -> tuple[Any, Any]:
+        parts = estimate.estimate_cart(tables, core, cart, where)
+        return parts, consolidation.find_best_consolidation(
+            tables, core, parts, where, {net["hub"].member_id: (520_000_000, 130_000_000)}
+        )
+
+    return core.database.read(read)
+
+
+def test_route_is_offered_when_it_saves_money(post: FakeTransport) -> None:
+    _, route = estimate_with_route(post.net, DESTINATION)
+    assert route.tour.cost_minor == 200 + 2 * 100 + 2 * 50
+    assert route.tour.saved_minor == 2 * 590 - 500
+    assert [grams for _, grams in route.stops] == [2_000, 2_000]
+
+
+def test_no_route_for_pickup_or_unknown_destination(post: FakeTransport) -> None:
+    anna = post.net["anna"].member_id
+    assert estimate_with_route(post.net, DESTINATION, shipping_methods={anna: "pick-up"})[1] is None
+    assert estimate_with_route(post.net, {})[1] is None, "nor is a tour planned to nobody knows where"
+
+
+def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
+    net = post.net
+    parts, route = estimate_with_route(net, DESTINATION)
+    parts = consolidation.apply_consolidation(parts, route)
+    assert estimate.sum_by_currency(parts) == {"EUR": 1_000}, "without any delivery"
+    hub = net["hub"].member_id
+    shares = [SellerOrderDraft(item.seller, (("flour", 2),), PriceLimit(500, "EUR", "pick-up", hub)) for item in parts]
+    shares.append(SellerOrderDraft(hub, (("cargo bike", 1),), PriceLimit(route.tour.cost_minor, "EUR"), route.stops))
+    customer = {"name": "Gil", "address": "Mill Lane 9"}
+    post.execute("carl", checkout.check_out, link="x" * 28, shares=shares, person=customer, where=DESTINATION)
+    core = net["carl"].context
+    orders = core.database.read(
+        lambda tables: checkout.serialize_checkout_orders(tables, core, CatalogReader(tables, core), "x" * 28)
+    )
+    assert [item["status"] for item in orders] == ["accepted"] * 3
+    assert [item["person"].get("address") for item in orders] == [None, None, "Mill Lane 9"], "who brings it must know"
+    assert [item["fetched_by_name"] for item in orders] == ["hub", "hub", None]

@@ -1,0 +1,467 @@
+"""Tests for storefronts that list other members' products: licenses, prices and commissions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory import operations as inventory_operations
+from coopnode.node.notifications import orders
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.errors import ProtocolError, RejectionReason
+from coopnode.protocol.messaging import messages
+from coopnode.protocol.orders import commissions, events
+from coopnode.protocol.orders.commissions import COMMISSION
+from coopnode.sales.cart.seller_terms import SellerTerms
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.seller import QUOTE_TTL_MS
+from coopnode.sales.storefronts import earnings, licenses, sections
+from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.storage import Transaction
+from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.unit.sales.order_environment import FLOUR
+from tests.unit.sales.storefronts import storefront_environment
+from tests.unit.sales.storefronts.storefront_environment import SECTION_NAME, STOREFRONT_KEY, StorefrontEnvironment
+
+MINUTE_MS = 60_000
+
+
+@pytest.fixture
+def storefront_env(tmp_path: Path) -> Iterator[StorefrontEnvironment]:
+    environment = storefront_environment.create_environment(tmp_path)
+    yield environment
+    environment.net.close()
+
+
+def get_commissions(
+    street: StorefrontEnvironment, name: str = "bert", direction: str = "earned"
+) -> list[tuple[str, int, int]]:
+    """Return (member, pending, due) for each commission that a member earns or owes."""
+    rows = street.net.run_operation(name, earnings.list_commissions)[direction]
+    return [(row["member_name"], row["coming"]["minor"], row["due"]["minor"]) for row in rows]
+
+
+# Licenses
+
+
+def test_unlicensed_product_cannot_be_added(storefront_env: StorefrontEnvironment) -> None:
+    with pytest.raises(InvalidInputError, match="has not allowed you to show this") as error:
+        storefront_env.add_item("flour")
+    assert error.value.problem == "unlicensed"
+    storefront_env.grant_license()
+    storefront_env.add_item("flour")
+    assert storefront_env.get_visible_skus() == storefront_env.get_visible_skus("cleo") == {SECTION_NAME: ["flour"]}
+
+
+def test_other_nodes_hide_an_unlicensed_product(
+    storefront_env: StorefrontEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as without_the_check:
+        without_the_check.setattr(SellerTerms, "get_commission_bp", lambda *_: 0)
+        storefront_env.add_item("flour")
+        assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: ["flour"]}, "the twin: what the check is for"
+    assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: []}
+
+
+def test_license_expires_and_past_end_date_is_rejected(storefront_env: StorefrontEnvironment) -> None:
+    until_ms = storefront_env.net.clock.now_us // 1_000 + 60_000
+    storefront_env.grant_license(said={"until_ms": until_ms})
+    storefront_env.add_item("flour")
+    storefront_env.net.clock.tick(2)
+    assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: []}
+    with pytest.raises(InvalidInputError, match="over already"):
+        storefront_env.grant_license(said={"until_ms": until_ms})
+
+
+def test_open_ended_license_is_granted_while_the_clock_advances(
+    storefront_env: StorefrontEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world, clock = storefront_env.net["anna"].context.env, storefront_env.net.clock
+
+    def advancing_clock() -> int:
+        clock.now_us += 1_000
+        return clock.now_us // 1_000
+
+    monkeypatch.setattr(storefront_env.net["anna"].context, "env", replace(world, now_ms=advancing_clock))
+    storefront_env.grant_license()
+    assert [
+        item["until_ms"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["licences"]
+    ] == [None]
+
+
+def test_unnamed_license_does_not_replace_another_members_license(
+    storefront_env: StorefrontEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(CatalogReader, "get_member_name", lambda *_: "Corner")
+    for name in ("bert", "cleo", "cleo"):
+        storefront_env.grant_license(members=[storefront_env.get_member_id(name)])
+    assert [item["name"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["licences"]] == [
+        "Corner",
+        "Corner 2",
+    ]
+    with pytest.raises(InvalidInputError, match="letters or digits"):
+        storefront_env.post.execute(
+            "anna", lambda tables, core: licenses.grant_license(tables, core, name="!?", said={})
+        )
+
+
+@pytest.mark.parametrize(
+    "scope",
+    [
+        {"said": {"category": ["Tools"]}},
+        {"said": {"tag": "organic"}},
+        {"said": {"skus": ["salt"]}},
+        {"said": {"countries": ["FR"]}},
+        {"members": ["cleo"]},
+    ],
+)
+def test_products_outside_the_license_scope_are_rejected(storefront_env: StorefrontEnvironment, scope: Any) -> None:
+    storefront_env.grant_license(**scope)
+    with pytest.raises(InvalidInputError, match="has not allowed"):
+        storefront_env.add_item("flour")
+    order = storefront_env.place_order("cleo")
+    assert "commission" not in storefront_env.net.run_operation("anna", order_operations.show_order, order=order)
+    assert get_commissions(storefront_env) == []
+
+
+def test_revoking_a_license_hides_products_on_every_node(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license(name="For all")
+    storefront_env.add_item("flour")
+    storefront_env.revoke_license("For all")
+    assert storefront_env.get_visible_skus() == storefront_env.get_visible_skus("cleo") == {SECTION_NAME: []}
+    (section,) = storefront_env.net.run_operation("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"]
+    assert [(item["title"], item["why"]) for item in section["missing"]] == [("Flour 1 kg", "unlicensed")]
+
+
+def test_licenses_are_not_transitive(storefront_env: StorefrontEnvironment) -> None:
+    """Anna licenses only cleo. Cleo's license to everyone covers her own products, not anna's flour."""
+    storefront_env.grant_license("anna", members=["cleo"])
+    storefront_env.grant_license("cleo")
+    storefront_env.grant_license("bert", members=["anna"])
+    with pytest.raises(InvalidInputError, match="has not allowed"):
+        storefront_env.add_item("flour")
+    with pytest.raises(NotFoundError, match="sells no 'flour'"):
+        storefront_env.add_item("flour", "cleo")
+
+
+def test_own_products_need_no_license_and_earn_no_commission(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.net.run_operation(
+        "bert", inventory_operations.add_listing, sku="rolls", listing=FLOUR | {"title": "Rolls"}, quantity_milli=9_000
+    )
+    storefront_env.add_item("rolls", "bert")
+    assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: ["rolls"]}
+    storefront_env.place_order("cleo", ("rolls", 1), seller="bert")
+    assert get_commissions(storefront_env) == []
+
+
+def test_license_is_requested_and_granted(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.post.execute("bert", licenses.request_license, member="anna", text="For my bakers")
+    (request,) = storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"]
+    assert (request["member_name"], request["storefront"], request["text"]) == ("bert", STOREFRONT_KEY, "For my bakers")
+    storefront_env.grant_license(members=["bert"])
+    assert storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"] == []
+    (own_request,) = storefront_env.net.run_operation("bert", licenses.list_licenses)["own_wishes"]
+    assert [item["commission_bp"] for item in own_request["licences"]] == [1_000]
+    storefront_env.add_item("flour")
+
+
+def test_declined_request_shows_its_reason_and_can_be_repeated(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.post.execute("bert", licenses.request_license, member="anna")
+    with pytest.raises(InvalidInputError, match="Say why"):
+        storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why=" ")
+    storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why="We are short of flour")
+    (request,) = storefront_env.net.run_operation("bert", licenses.list_licenses)["own_wishes"]
+    assert (request["state"], request["answer"]) == ("refused", "We are short of flour")
+    with pytest.raises(NotFoundError):
+        storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why="Again")
+    storefront_env.net.clock.tick()
+    storefront_env.post.execute("bert", licenses.request_license, member="anna", text="Now?")
+    assert [item["text"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"]] == [
+        "Now?"
+    ]
+
+
+# Orders
+
+
+def test_commission_is_quoted_and_reported_to_the_storefront(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    order = storefront_env.place_order("cleo")
+    # 4 x 2.50 including 7 % tax is 9.35 net. Shipping earns no commission.
+    assert get_commissions(storefront_env) == [("anna", 94, 0)]
+    assert get_commissions(storefront_env, "anna", "owed") == [("bert", 94, 0)]
+    assert get_commissions(storefront_env, "cleo") == get_commissions(storefront_env, "cleo", "owed") == []
+    storefront_env.fulfill_order(order)
+    assert get_commissions(storefront_env) == [("anna", 0, 94)]
+    details = storefront_env.net.run_operation("anna", order_operations.show_order, order=order)
+    assert (details["sum"]["total"]["minor"], details["commission"]["amount"]["minor"]) == (1_500, 94)
+
+
+def test_returned_items_earn_no_commission(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    order = storefront_env.place_order("cleo")
+    storefront_env.fulfill_order(order)
+    storefront_env.post.execute(
+        "cleo", order_operations.submit_order_event, order=order, step="return", said={"lines": [[0, 2]]}
+    )
+    storefront_env.post.execute(
+        "anna", order_operations.submit_order_event, order=order, step="take_back", said={"lines": [[0, 2]]}
+    )
+    assert get_commissions(storefront_env) == [("anna", 0, 47)]
+
+
+def test_operators_own_purchase_earns_no_commission(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    storefront_env.place_order("bert")
+    assert get_commissions(storefront_env) == []
+
+
+def test_license_revoked_after_the_quote_still_applies(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license(name="For all")
+    order = storefront_env.place_order("cleo", agreed=None)
+    storefront_env.revoke_license("For all")
+    storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, step="order", said={})
+    assert get_commissions(storefront_env) == [("anna", 94, 0)]
+
+
+def test_revoked_license_does_not_apply_after_the_quote_expires(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license(name="For all")
+    order = storefront_env.place_order("cleo", agreed=None)
+    storefront_env.revoke_license("For all")
+    storefront_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
+    for _ in range(2):  # The first attempt yields a new quote without the commission.
+        storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, step="order", said={})
+    assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "accepted"
+    assert get_commissions(storefront_env) == []
+
+
+def test_storefront_shows_sellers_current_price_and_stock(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    storefront_env.add_item("flour")
+    storefront_env.net.run_operation(
+        "anna", inventory_operations.add_listing, sku="flour", listing=FLOUR | {"price_minor": 300}, quantity_milli=0
+    )
+    (section,) = storefront_env.net.run_operation("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"]
+    (product,) = section["articles"]
+    assert (product["price"]["minor"], product["stock"][0]["available"]) == (300, False)
+    order = storefront_env.place_order("cleo")
+    assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "refused"
+    assert get_commissions(storefront_env) == []
+
+
+def test_only_the_highest_matching_commission_applies(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license(name="All", said={"commission_bp": 300})
+    storefront_env.grant_license(name="Flour", said={"commission_bp": 2_000, "category": ["Food"]})
+    storefront_env.place_order("cleo", ("flour", 4), ("salt", 10))
+    # 20 % of 9.35 net, plus 3 % of 8.40 net (10.00 including 19 % tax).
+    assert get_commissions(storefront_env) == [("anna", 187 + 25, 0)]
+
+
+def test_each_side_records_commission_payments_separately(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    with pytest.raises(NotFoundError, match="Nothing is due"):
+        storefront_env.post.execute("bert", earnings.mark_commissions_paid, member="anna")
+    storefront_env.fulfill_order(storefront_env.place_order("cleo"))
+    assert storefront_env.post.execute("bert", earnings.mark_commissions_paid, member="anna")["orders"] == 1
+    assert [
+        row["open"]["minor"] for row in storefront_env.net.run_operation("bert", earnings.list_commissions)["earned"]
+    ] == [0]
+    assert [
+        row["open"]["minor"] for row in storefront_env.net.run_operation("anna", earnings.list_commissions)["owed"]
+    ] == [94]
+    storefront_env.post.execute("anna", earnings.mark_commissions_paid, member="bert", owed=True)
+    assert [
+        row["open"]["minor"] for row in storefront_env.net.run_operation("anna", earnings.list_commissions)["owed"]
+    ] == [0]
+
+
+# Sections
+
+
+def test_sections_keep_their_order_and_products(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    storefront_env.add_item("flour", text="Stone ground")
+    storefront_env.add_item("salt", packs=2)
+    storefront_env.add_item("flour", text="Ground by stone")
+    do = storefront_env.net.run_operation
+
+    def set_section(**fields: Any) -> None:
+        do("bert", lambda tables, core: sections.set_section(tables, core, front=STOREFRONT_KEY, **fields))
+
+    set_section(name="First of all", position=0)
+    set_section(section=SECTION_NAME, name="Bread", text="Daily", position=2, together=True)
+    assert storefront_env.get_visible_skus("cleo") == {"First of all": [], "Bread": ["flour", "salt"]}
+    section = do("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"][1]
+    assert [(item["words"], item["packs"]) for item in section["articles"]] == [("Ground by stone", 1), ("", 2)]
+    set_section(name="Bread", position=-1)
+    assert section["together"]
+    changed = do("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"][1]
+    assert (changed["text"], changed["together"], changed["position"]) == ("Daily", True, None), "all else stays"
+    do("bert", sections.remove_section_item, front=STOREFRONT_KEY, section="bread", member="anna", sku="flour")
+    assert storefront_env.get_visible_skus()["Bread"] == ["salt"]
+    do("bert", sections.remove_section, front=STOREFRONT_KEY, section="Bread")
+    assert storefront_env.get_visible_skus() == {"First of all": []}
+    do("bert", storefront_operations.remove_storefront, key=STOREFRONT_KEY)
+    assert storefront_env.get_visible_skus("cleo") == {}, "its sections go with it"
+
+
+@pytest.mark.parametrize(
+    ("operation", "fields", "message"),
+    [
+        (sections.set_section, {"front": "none", "name": "Bread"}, "no such storefront"),
+        (sections.set_section, {"front": STOREFRONT_KEY, "name": "!"}, "letters or digits"),
+        (sections.set_section, {"front": STOREFRONT_KEY, "name": "Bread", "section": "Cake"}, "no such section"),
+        (sections.remove_section, {"front": STOREFRONT_KEY, "section": "Cake"}, "no such section"),
+        (
+            sections.remove_section_item,
+            {"front": STOREFRONT_KEY, "section": SECTION_NAME, "member": "anna", "sku": "flour"},
+            "does not stand",
+        ),
+        (licenses.grant_license, {"members": ["bert"], "said": {}}, "your own goods"),
+        (licenses.revoke_license, {"name": "x"}, "no licence of this name"),
+        (licenses.request_license, {"member": "bert"}, "your own goods"),
+        (storefront_operations.set_storefront, {"name": "Corner", "colour": "green"}, "six digits"),
+    ],
+)
+def test_invalid_storefront_operations_are_rejected(
+    storefront_env: StorefrontEnvironment, operation: Any, fields: Any, message: str
+) -> None:
+    with pytest.raises((InvalidInputError, NotFoundError), match=message):
+        storefront_env.net.run_operation("bert", lambda tables, core: operation(tables, core, **fields))
+
+
+def test_storefront_color_is_kept_until_cleared(storefront_env: StorefrontEnvironment) -> None:
+    def set_color(**fields: str) -> Any:
+        storefront_env.net.run_operation(
+            "bert", lambda tables, core: storefront_operations.set_storefront(tables, core, name="Corner", **fields)
+        )
+        (storefront,) = storefront_env.net.run_operation("bert", storefront_operations.list_own_storefronts)[
+            "storefronts"
+        ]
+        return storefront.get("colour")
+
+    assert [set_color(colour="#12654a"), set_color(text="New"), set_color(colour="")] == [0x12654A, 0x12654A, None]
+    assert set_color(colour="#000000") == 0, "black is a colour"
+
+
+def test_long_section_name_is_truncated_and_section_size_is_limited(
+    storefront_env: StorefrontEnvironment, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    storefront_env.grant_license()
+    storefront_env.net.run_operation(
+        "bert", lambda tables, core: storefront_operations.set_storefront(tables, core, name="x" * 64)
+    )
+    arguments = {"front": "x" * 64, "name": "All that one needs for the very first loaf of bread"}
+    result = storefront_env.net.run_operation(
+        "bert", lambda tables, core: sections.set_section(tables, core, **arguments)
+    )
+    assert len(result["section"]) == 12
+    monkeypatch.setattr(sections, "MAX_SECTION_ITEMS", 1)
+    storefront_env.add_item("flour")
+    storefront_env.add_item("flour", text="The same again")
+    with pytest.raises(InvalidInputError, match="has room for 1"):
+        storefront_env.add_item("salt")
+
+
+# Invalid messages
+
+
+def send_raw_message(
+    street: StorefrontEnvironment, name: str, kind: str, to: str, thread_id: bytes, **body: Any
+) -> None:
+    """Send a message that a well-behaved node would not send."""
+    party = messages.make_party_id(street.net[to].member_id)
+
+    def write(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
+        box = MessageBox(tables, core)
+        box.send(kind, body, thread_id=thread_id, to=[party])
+        return None, box.post_commit
+
+    street.post.execute(name, write)
+
+
+def test_commission_message_must_use_the_derived_thread_id(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    order = bytes.fromhex(storefront_env.place_order("cleo"))
+    fields = {"number": "1", "storefront": STOREFRONT_KEY, "currency": "EUR", "amount_minor": 9_999, "due": True}
+    with pytest.raises(ProtocolError) as error:
+        send_raw_message(storefront_env, "cleo", COMMISSION, "bert", bytes(16), order=order, **fields)
+    assert error.value.reason is RejectionReason.OUT_OF_RANGE
+    assert get_commissions(storefront_env) == [("anna", 94, 0)]
+
+
+def test_commission_debt_is_attributed_to_the_sender(storefront_env: StorefrontEnvironment) -> None:
+    """Cleo reports a commission on anna's order, so the debt is cleo's."""
+    storefront_env.grant_license()
+    order = bytes.fromhex(storefront_env.place_order("cleo", agreed=None))
+    fields = {"number": "1", "storefront": STOREFRONT_KEY, "currency": "EUR", "amount_minor": 9_999, "due": True}
+    send_raw_message(
+        storefront_env,
+        "cleo",
+        COMMISSION,
+        "bert",
+        commissions.derive_commission_thread_id(order),
+        order=order,
+        **fields,
+    )
+    assert get_commissions(storefront_env) == [("cleo", 0, 9_999)]
+
+
+def test_unrelated_message_in_commission_thread_is_ignored(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    order = storefront_env.place_order("cleo")
+    commission_thread_id = commissions.derive_commission_thread_id(bytes.fromhex(order))
+    send_raw_message(
+        storefront_env, "anna", events.ORDER_MESSAGE_KIND, "bert", commission_thread_id, step="say", text="By the way"
+    )
+    storefront_env.fulfill_order(order)
+    assert get_commissions(storefront_env) == [("anna", 0, 94)]
+
+
+def test_offline_storefront_receives_commissions_later(storefront_env: StorefrontEnvironment) -> None:
+    storefront_env.grant_license()
+    storefront_env.net.offline.add("bert")
+    storefront_env.fulfill_order(storefront_env.place_order("cleo"))
+    assert get_commissions(storefront_env) == []
+    storefront_env.net.offline.clear()
+    storefront_env.net.clock.tick(20)
+    storefront_env.post.deliver_all()
+    assert get_commissions(storefront_env) == [("anna", 0, 94)], "two letters, and the last one holds"
+
+
+def test_license_requests_and_declines_trigger_notifications(storefront_env: StorefrontEnvironment) -> None:
+    for name in ("anna", "bert"):
+        core = storefront_env.net[name].context
+        core.config = replace(core.config, smtp_server="mail.example", email="me@example.org")
+
+    def get_notified_events(name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL) -> list[str]:
+        core = storefront_env.net[name].context
+        return [
+            item.body["step"] for item in core.database.read(orders.get_due_notifications, core, "https://x", channel)
+        ]
+
+    storefront_env.post.execute("bert", licenses.request_license, member="anna", text="Your flour?")
+    assert (
+        get_notified_events("anna"),
+        get_notified_events("bert"),
+        get_notified_events("anna", DeliveryChannel.WEBHOOK),
+    ) == (["asked"], [], [])
+    storefront_env.net.clock.tick()
+    storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why="Not now")
+    storefront_env.net.clock.tick()
+    storefront_env.post.execute("bert", licenses.request_license, member="anna", text="Now?")
+    assert (get_notified_events("anna"), get_notified_events("bert")) == (["asked"], ["declined"]), (
+        "one letter for two wishes"
+    )
+    storefront_env.grant_license(name="All")
+    assert storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"] == [], (
+        "a licence for all is an answer to everybody"
+    )

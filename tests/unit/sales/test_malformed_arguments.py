@@ -1,0 +1,175 @@
+"""Check that sales operations either succeed or give a clear error for any malformed arguments."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import NodeError
+from coopnode.core.rpc import OPERATIONS
+from coopnode.inventory import operations as inventory_operations
+from coopnode.protocol.orders import events
+from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.orders import pick_lists
+from coopnode.sales.shipping import pickup_operations
+from tests.unit.sales import order_environment
+from tests.unit.sales.order_environment import OrderEnvironment
+
+MALFORMED_VALUES: tuple[Any, ...] = (
+    *(None, True, -1, 0, 1.5, float("nan"), 2**53 + 1, 2**300, b"\xff"),
+    *("", "x" * 70_000, "\ud800", "a\0b", "a\nb"),
+    *([], {}, [[]], [None], {"a": 1}, {1: 2}, [[0]], [[0, 1, 2]], [[0, True]], [["0", 1]], [["flour", -1]]),
+)
+PACKAGES = tuple(
+    module.__name__.rpartition(".")[0]
+    for module in (pick_lists, invoice_operations, group_buy_operations, pickup_operations)
+)
+LOCATION_FIELDS = {
+    "place": {"lat_e7": 1, "lon_e7": 1},
+    "postcode": "1",
+    "stops": [],
+    "via": {},
+    "pool": "p",
+    "items": [],
+}
+INVOICE_SETTING_NAMES = (
+    "vat_id",
+    "iban",
+    "bic",
+    "peppol",
+    "exempt_code",
+    "holder",
+    "prefix",
+    "days",
+    "country",
+    "abroad",
+    "exports",
+)
+VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
+    "discount.list": {},
+    "discount.remove": {"name": "a"},
+    "discount.set": {"name": "a", "members": [], "skus": ["a"], "on_steps": False, "percent": "5", "until": ""},
+    "mail.list": {},
+    "order.buy": {
+        "member": "anna",
+        "items": [["flour", 1]],
+        "where": {"country": "DE"} | LOCATION_FIELDS,
+        "person": {"name": "x", "vat_id": "", "peppol": "", "place": {}, "email": "a@b.c"},
+        "agreed": {"most_minor": 1, "currency": "EUR", "way": ""},
+    },
+    "order.do": {"order": "", "step": "say", "said": {"text": "a"}, "side": "seller", "stands": 3},
+    "order.erase": {"order": ""},
+    "order.list": {"side": "seller", "waiting": False, "show": "all", "text": "a", "limit": 5, "offset": 0},
+    "order.paper": {"order": "", "paper": "invoice", "number": "", "side": ""},
+    "order.pick": {},
+    "order.retract": {"order": "", "invoice": "", "text": ""},
+    "order.seen": {"order": "", "side": ""},
+    "order.show": {"order": "", "side": ""},
+    "order.table": {"side": "seller", "show": "all", "text": "", "limit": 5, "offset": 0},
+    "papers.set": {"said": dict.fromkeys(INVOICE_SETTING_NAMES, "")},
+    "papers.show": {},
+    "pool.close": {"pool": "a", "off": False},
+    "pool.join": {"pool": "a", "pieces": 1},
+    "pool.leave": {"pool": "a"},
+    "pool.list": {},
+    "pool.open": {"member": "anna", "sku": "flour", "days": 14, "least": 1, "pieces": 1, "most": 0, "price_each": ""},
+    "pool.show": {"pool": "a"},
+    "reply.keep": {"name": "a", "text": "b"},
+    "reply.list": {},
+    "reply.remove": {"name": "a"},
+    "tour.list": {},
+    "tour.remove": {"name": "van"},
+    "tour.set": {"name": "van", "said": {"fee_minor": 1, "currency": "EUR", "within_m": 5, "countries": ["CH"]}},
+}
+"""Well-formed arguments for each operation. An empty "order" is filled in by the test."""
+
+
+class RollbackError(Exception):
+    """Raised to roll back a transaction."""
+
+
+@pytest.fixture(scope="module")
+def order_env(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OrderEnvironment]:
+    environment = order_environment.create_environment(tmp_path_factory.mktemp("market"), auto_accept=False)
+    for name in ("anna", "bert"):
+        environment.net.run_operation(
+            name, inventory_operations.set_profile, profile={"name": name, "address": "Quay 1", **LOCATION_FIELDS} | {}
+        )
+    yield environment
+    environment.net.close()
+
+
+@pytest.fixture(scope="module")
+def orders(order_env: OrderEnvironment) -> tuple[str, str]:
+    """Return one order awaiting acceptance and one that is partly shipped and invoiced."""
+    pending, in_progress = order_env.buy(), order_env.buy()
+    order_env.send_event("anna", in_progress, "accept")
+    order_env.send_event("anna", in_progress, "parcel", lines=[[0, 2]])
+    order_env.send_event("anna", in_progress, "bill")
+    return pending, in_progress
+
+
+def try_operation(market: OrderEnvironment, name: str, operation: str, arguments: Mapping[str, Any]) -> str:
+    """Return the error message, or "" on success. Exceptions other than `NodeError` fail the test."""
+    core = market.net[name].context
+
+    def run(tables: Any) -> None:
+        OPERATIONS[operation].run(tables, core, **arguments)
+        raise RollbackError
+
+    try:
+        core.database.write(run)
+    except RollbackError:
+        pass
+    except NodeError as error:
+        return str(error)
+    return ""
+
+
+def mutate_arguments(arguments: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield copies of the arguments with one value malformed, missing or added."""
+    yield {**arguments, "strange": 1}
+    for name, value in arguments.items():
+        yield {other: item for other, item in arguments.items() if other != name}
+        yield from ({**arguments, name: malformed} for malformed in MALFORMED_VALUES)
+        if isinstance(value, dict):
+            yield from ({**arguments, name: mutation} for mutation in mutate_arguments(value))
+
+
+def test_every_operation_is_covered() -> None:
+    assert {
+        name for name, operation in OPERATIONS.items() if operation.run.__module__.startswith(PACKAGES)
+    } == VALID_ARGUMENTS.keys()
+
+
+@pytest.mark.parametrize("operation", sorted(VALID_ARGUMENTS))
+def test_malformed_arguments_give_a_clear_error(
+    order_env: OrderEnvironment, orders: tuple[str, str], operation: str
+) -> None:
+    name = "bert" if operation in ("order.buy", "pool.open") else "anna"
+    valid = VALID_ARGUMENTS[operation] | ({"order": orders[1]} if "order" in VALID_ARGUMENTS[operation] else {})
+    messages = [try_operation(order_env, name, operation, item) for item in mutate_arguments(valid)]
+    assert any("did not understand" in item for item in messages)
+    assert [item for item in messages if item and (len(item) > 700 or item[-1] not in ".!?")] == []
+
+
+@pytest.mark.parametrize("step", sorted(OrderEventKind))
+def test_malformed_event_fields_give_a_clear_error(
+    order_env: OrderEnvironment, orders: tuple[str, str], step: str
+) -> None:
+    required, optional = events.EVENT_SCHEMAS[OrderEventKind(step)]
+    samples = {"amount_minor": 5, "text": "a", "why": "a", "lines": [[0, 1]], "number": "x", "bill": "x", "parcel": 1}
+    valid = {name: samples[name] for name in required if name in samples} | dict.fromkeys({*optional, "lines"})
+    for order in orders:
+        for side, name in (("seller", "anna"), ("buyer", "bert")):
+            arguments = {"order": order, "side": side, "step": step}
+            messages = [
+                try_operation(order_env, name, "order.do", arguments | {"said": item})
+                for item in mutate_arguments(valid)
+            ]
+            assert all(item[-1:] in ".!?" for item in messages)
+            assert any(messages)

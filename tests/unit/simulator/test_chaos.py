@@ -1,0 +1,91 @@
+"""Tests that honest nodes converge after the chaos scenario, and do not if a recovery rule is disabled."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from coopnode.simulator import runner
+from coopnode.simulator.connection import SimulatedConnection
+from coopnode.simulator.ingest import SimulatedWriter
+from coopnode.simulator.node import SimulatedNode
+from coopnode.simulator.parameters import SimulationParameters, apply_overrides
+from coopnode.simulator.scenarios.chaos import MAX_DUPLICATE_RATE, draw_fault_profile
+from coopnode.simulator.sync import SimulatedSync
+
+SEEDS = range(20)
+
+
+class AnyNumber(int):
+    """Compares equal to everything."""
+
+    def __eq__(self, other: object) -> bool:
+        return True
+
+    __hash__ = int.__hash__
+
+    def __ne__(self, other: object) -> bool:
+        return False
+
+
+def make_parameters(seed: int, **overrides: Any) -> SimulationParameters:
+    values = {"nodes": 5 + seed % 6, "items": 15, "warm": 6, "minutes": 0.25, "seed": seed, **overrides}
+    return apply_overrides(runner.get_default_parameters("storm"), values)
+
+
+def get_violations(parameters: SimulationParameters) -> list[str]:
+    return runner.check_scenario(parameters)[1]
+
+
+def test_honest_nodes_converge_for_twenty_seeds() -> None:
+    assert {seed: violations for seed in SEEDS if (violations := get_violations(make_parameters(seed)))} == {}
+
+
+def test_fault_rates_are_seeded_and_bounded() -> None:
+    profiles = [draw_fault_profile(make_parameters(seed, nodes=20)) for seed in range(500)]
+    assert profiles[3] == draw_fault_profile(make_parameters(3, nodes=20))
+    assert 0.28 < max(profile.loss for profile in profiles) <= 0.3
+    assert 0.45 < max(profile.replay for profile in profiles) <= MAX_DUPLICATE_RATE
+    assert {profile.liars for profile in profiles} == set(range(7)), "up to a third of twenty"
+
+
+def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Regression for seed 36 of `make trust`: a late pong arrived after the node had restarted."""
+    parameters = apply_overrides(runner.get_default_parameters("storm"), {"seed": 36, "nodes": 8, "minutes": 0.5})
+    assert get_violations(parameters) == []
+    monkeypatch.setattr(
+        SimulatedConnection, "probe_nonce", property(lambda self: AnyNumber(), lambda self, number: None)
+    )
+    assert get_violations(parameters) == ["1 nodes were told that they have a twin, and none has."]
+
+
+@pytest.mark.parametrize(
+    ("owner", "name", "replacement"),
+    [
+        (SimulatedSync, "catch_up", lambda self, link: None),
+        (SimulatedNode, "was_ahead", lambda self: False),
+    ],
+    ids=["nobody hears others out", "a clock that had run ahead is forgotten"],
+)
+def test_nodes_diverge_without_recovery_rule(
+    monkeypatch: pytest.MonkeyPatch, owner: type, name: str, replacement: Callable[..., Any]
+) -> None:
+    """Control for the chaos runs above."""
+    monkeypatch.setattr(owner, name, replacement)
+    assert any("different" in violation for seed in range(3) for violation in get_violations(make_parameters(seed)))
+
+
+def test_soak_scenario_detects_memory_leak(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Control for the `year` scenario."""
+    remember = SimulatedWriter._mark_seen
+
+    def remember_and_leak(self: SimulatedWriter, item_id: bytes) -> None:
+        remember(self, item_id)
+        vars(self._node).setdefault("hoard", []).append(bytes(20_000))
+
+    monkeypatch.setattr(SimulatedWriter, "_mark_seen", remember_and_leak)
+    parameters = apply_overrides(runner.get_default_parameters("year"), {"nodes": 8, "weeks": 8, "minutes": 0.2})
+    (violation,) = get_violations(parameters)
+    assert "bytes of memory at the end" in violation

@@ -1,0 +1,143 @@
+"""Tests for simulation output: table, summary, chart and invariant violations."""
+
+from __future__ import annotations
+
+import copy
+from pathlib import Path
+from typing import Any
+from xml.etree import ElementTree
+
+import pytest
+
+from coopnode.common.environment import Environment
+from coopnode.simulator import runner
+from coopnode.simulator.chart import render_chart
+from coopnode.simulator.cluster import SimulatedCluster
+from coopnode.simulator.invariants import check_invariants
+from coopnode.simulator.parameters import apply_overrides
+from coopnode.simulator.report import build_summary, build_table_rows
+from tests.unit.cli.runner import NodeCli
+
+SVG = "{http://www.w3.org/2000/svg}"
+
+
+@pytest.fixture(scope="module")
+def cost_run() -> tuple[dict[str, Any], SimulatedCluster]:
+    overrides: dict[str, object] = {"nodes": 20, "items": 5, "warm": 10, "minutes": 1.0}
+    return runner.run_simulation(
+        apply_overrides(runner.get_default_parameters("cost"), overrides), Environment().monotonic_ms
+    )
+
+
+@pytest.fixture(scope="module")
+def byzantine_result() -> dict[str, Any]:
+    overrides: dict[str, object] = {"nodes": 20, "items": 5, "warm": 10}
+    return runner.run_simulation(
+        apply_overrides(runner.get_default_parameters("liars"), overrides), Environment().monotonic_ms
+    )[0]
+
+
+def test_report_includes_bandwidth_cost(cost_run: tuple[dict[str, Any], SimulatedCluster]) -> None:
+    result, _ = cost_run
+    table = dict(build_table_rows(result))
+    assert table["nodes"] == "20"
+    assert table["missed"] == "0"
+    first, last = build_summary(result)
+    assert first.startswith("What it costs: with 1,000 members and 24 new heads a day")
+    assert last == "Everything that must hold does."
+
+
+def test_chart_is_svg_with_one_line_per_series(cost_run: tuple[dict[str, Any], SimulatedCluster]) -> None:
+    chart = ElementTree.fromstring(render_chart(*cost_run))
+    assert chart.tag == SVG + "svg"
+    title = chart.find(SVG + "title")
+    assert title is not None
+    assert title.text == "cost: 20 nodes, seed 7"
+    lines = chart.findall(SVG + "polyline")
+    names = {text.text for text in chart.findall(SVG + "text")}
+    assert {"all words", "the slowest", "put", "control", "anti-entropy", "ping", "session"} <= names
+    assert len(lines) == 7
+    for line in lines:
+        points = [tuple(map(float, pair.split(","))) for pair in line.attrib["points"].split()]
+        assert points == sorted(points, key=lambda point: point[0])
+        assert all(0 <= x <= 960 and 0 <= y <= 620 for x, y in points)
+
+
+VIOLATIONS: list[tuple[str, object, str]] = [
+    ("health.frontiers", 2, "2 different sets"),
+    ("health.forged_accepted", 3, "3 forged items"),
+    ("health.older_accepted", 1, "older head"),
+    ("health.own_untold", 1, "not told to all links"),
+    ("health.twins", 1, "have a twin"),
+    ("health.faults", {"unasked": 2}, "2 for unasked"),
+    ("health.longest_queue", 20_001, "A queue grew"),
+    ("health.most_parked", 2_001, "parked 2001"),
+    ("links.most", 60, "has 60 links"),
+    ("links.fewest", 0, "only 0 links"),
+    ("broadcast.missed", 4, "missed a word"),
+    ("broadcast.last_hop", 200, "200 hops"),
+    ("scenario_figures.evidence_missing", 1, "proof that a member has said two things"),
+    ("scenario_figures.all_delivered_while_they_lied", False, "while the liars lied"),
+    ("scenario_figures.calls_to_hidden", 1, "cannot be called"),
+    ("scenario_figures.recovered_ms", 15_001, "current after 15001 ms"),
+    ("scenario_figures.equal_after_s", None, "equal after None s"),
+]
+
+
+@pytest.mark.parametrize(("path", "value", "message"), VIOLATIONS)
+def test_each_invariant_violation_is_reported(
+    byzantine_result: dict[str, Any], path: str, value: object, message: str
+) -> None:
+    assert check_invariants(byzantine_result) == []
+    broken = copy.deepcopy(byzantine_result)
+    broken["bounds"] |= {"recovered_ms": 15_000, "equal_after_s": 180, "last_hop": 40}
+    part, name = path.split(".")
+    broken[part][name] = value
+    (sentence,) = check_invariants(broken)
+    assert message in sentence
+
+
+# Command line
+
+SMALL_RUN_ARGS = ("--nodes", "20", "--items", "4", "--warm", "4")
+
+
+def test_command_prints_json_and_writes_chart(tmp_path: Path) -> None:
+    member = NodeCli(tmp_path)
+    chart = tmp_path / "chart.svg"
+    result = member.run_json("simulate", "--scenario", "many", *SMALL_RUN_ARGS, "--chart", str(chart))
+    assert (result["scenario"], result["nodes"], result["verdict"]) == ("many", 20, [])
+    assert result["machine"]["peak_memory_mb"] > 10
+    assert ElementTree.parse(chart).getroot().tag == SVG + "svg"
+    assert not member.home.exists(), "it needs no node"
+
+
+def test_command_exits_with_one_on_violation(tmp_path: Path) -> None:
+    member = NodeCli(tmp_path)
+    good = member.invoke("simulate", "--scenario", "random", *SMALL_RUN_ARGS)
+    assert good.exit_code == 0
+    assert "Everything that must hold does." in good.output
+    wrong = member.invoke("simulate", "--scenario", "crash", "--nodes", "60", "--items", "10", "--no-lazy")
+    assert wrong.exit_code == 1
+    assert "Not as it must be: " in wrong.stderr
+
+
+@pytest.mark.parametrize(
+    ("args", "message"),
+    [
+        (("--scenario", "weather"), "There is no scenario 'weather'. There are: single, many,"),
+        (("--nodes", "1"), "must be from 2 to"),
+        (("--loss", "2"), "must be from 0 to 0.5"),
+        (("--nodes", "some"), "is not a valid integer"),
+    ],
+)
+def test_invalid_arguments_give_clear_error(tmp_path: Path, args: tuple[str, ...], message: str) -> None:
+    result = NodeCli(tmp_path).invoke("simulate", *args)
+    assert result.exit_code == 2
+    assert message in result.stderr
+    assert "Traceback" not in result.output
+
+
+def test_command_lists_scenarios(tmp_path: Path) -> None:
+    listed = NodeCli(tmp_path).invoke("simulate", "--list").output
+    assert [line.split()[0] for line in listed.splitlines()[1:]] == list(runner.SCENARIOS)

@@ -1,0 +1,235 @@
+"""Runs a small version of every scenario and checks that disabling a rule breaks an invariant."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from functools import cache
+from typing import Any
+
+import pytest
+
+from coopnode.common.environment import Environment
+from coopnode.protocol.catalog import head
+from coopnode.simulator import runner
+from coopnode.simulator.cluster import SimulatedCluster
+from coopnode.simulator.parameters import InvalidSimulationError, apply_overrides
+from coopnode.simulator.scenarios.byzantine import BYZANTINE_KINDS
+
+Result = dict[str, Any]
+
+
+@cache
+def run_scenario(scenario: str, **overrides: object) -> tuple[Result, SimulatedCluster]:
+    return runner.run_simulation(
+        apply_overrides(runner.get_default_parameters(scenario), overrides), Environment().monotonic_ms
+    )
+
+
+def run_and_check(scenario: str, **overrides: object) -> Result:
+    result = run_scenario(scenario, **overrides)[0]
+    assert result["verdict"] == []
+    return result
+
+
+SMALL_OVERRIDES: dict[str, dict[str, object]] = {
+    "single": {"nodes": 30, "items": 10},
+    "many": {"nodes": 30, "items": 20, "warm": 30},
+    "burst": {"nodes": 30, "items": 20, "warm": 30},
+    "random": {"nodes": 30, "items": 20, "warm": 30},
+    "crash": {"nodes": 40, "items": 10, "warm": 30},
+    "partition": {"nodes": 30, "items": 10, "warm": 20, "minutes": 2.0},
+    "churn": {"nodes": 30, "items": 30, "warm": 20},
+    "nat": {"nodes": 30, "items": 10, "warm": 30},
+    "liars": {"nodes": 40, "items": 10, "warm": 20},
+    "storm": {"nodes": 8, "items": 10, "warm": 8, "minutes": 0.3},
+    "year": {"nodes": 8, "weeks": 8, "minutes": 0.2},
+    "rude": {},
+    "anti-entropy": {"nodes": 30, "items": 10},
+    "reconnect": {"nodes": 202, "held": 200},
+    "cost": {"nodes": 30, "members": 500, "minutes": 2.0, "warm": 30},
+}
+
+
+def test_every_scenario_is_covered() -> None:
+    assert SMALL_OVERRIDES.keys() == runner.SCENARIOS.keys()
+
+
+@pytest.mark.parametrize("scenario", SMALL_OVERRIDES)
+def test_invariants_hold(scenario: str) -> None:
+    result = run_and_check(scenario, **SMALL_OVERRIDES[scenario])
+    json.dumps(result)
+    if "broadcast" in result:
+        assert result["broadcast"]["missed"] == 0
+    assert result["health"]["frontiers"] == 1
+
+
+# Determinism
+
+
+def run_in_subprocess(hash_seed: str, *args: str) -> Result:
+    """Run the `simulate` command in a new process and return its result."""
+    process = subprocess.run(
+        [sys.executable, "-m", "coopnode", "simulate", *args, "--json"],
+        env={**os.environ, "PYTHONHASHSEED": hash_seed},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    result: Result = json.loads(process.stdout)
+    assert result.pop("machine")["events_per_second"] > 0
+    return result
+
+
+@pytest.mark.parametrize("scenario", ["random", "liars", "churn"])
+def test_same_seed_gives_same_run_for_any_hash_seed(scenario: str) -> None:
+    args = ("--scenario", scenario, "--nodes", "25", "--items", "8", "--warm", "8", "--seed", "5")
+    assert run_in_subprocess("1", *args) == run_in_subprocess("2", *args)
+
+
+def test_different_seed_gives_different_run() -> None:
+    traces = {run_scenario("random", nodes=20, items=5, warm=5, seed=seed)[0]["trace"] for seed in (1, 2)}
+    assert len(traces) == 2
+
+
+# Faults
+
+
+def test_broken_tree_is_not_repaired_without_lazy_push() -> None:
+    """Control: nodes behind a crashed node receive nothing until anti-entropy runs."""
+    overrides = {**SMALL_OVERRIDES["crash"], "nodes": 60, "warm": 60}
+    repaired, unrepaired = run_and_check("crash", **overrides), run_scenario("crash", **overrides, lazy=False)[0]
+    assert unrepaired["verdict"]
+    late = unrepaired["broadcast"]["delay_ms"]["p99"]
+    assert late > 3 * repaired["broadcast"]["delay_ms"]["p99"]
+
+
+def test_heavy_loss_only_adds_latency() -> None:
+    lossless = run_and_check("random", **SMALL_OVERRIDES["random"])
+    lossy = run_scenario("random", **SMALL_OVERRIDES["random"], loss=0.1)[0]
+    assert lossy["network"]["lost_packets"] > 100
+    assert lossy["broadcast"]["missed"] == 0
+    assert lossy["health"]["frontiers"] == 1
+    assert lossy["broadcast"]["to_all_ms"]["p50"] > lossless["broadcast"]["to_all_ms"]["p50"]
+
+
+@pytest.mark.parametrize("share", [0.3, 0.8])
+def test_survivors_recover_quickly_after_crash(share: float) -> None:
+    result = run_and_check("crash", **SMALL_OVERRIDES["crash"], share=share)
+    metrics = result["scenario_figures"]
+    assert metrics["crashed"] == int(40 * share)
+    assert metrics["recovered_ms"] <= 15_000
+
+
+def test_healed_partition_exchanges_missing_items() -> None:
+    metrics = run_and_check("partition", **SMALL_OVERRIDES["partition"])["scenario_figures"]
+    assert metrics["words_that_one_side_had_alone"] == 10, "nothing got through the cut"
+    assert metrics["lacked_bytes_all_nodes"] == 15 * metrics["lacked_bytes_once"]
+    assert metrics["crossed_bytes"] >= metrics["lacked_bytes_once"]
+    assert 0 < metrics["equal_after_s"] <= 180
+
+
+def test_nodes_behind_nat_send_and_receive() -> None:
+    result, cluster = run_scenario("nat", **SMALL_OVERRIDES["nat"])
+    metrics = result["scenario_figures"]
+    assert metrics["hidden"] == 15
+    assert metrics["words_from_hidden"] == 5
+    assert metrics["calls_to_hidden"] == 0
+    for node in cluster.nodes:
+        if not cluster.network.reachable[node.number]:
+            assert all(connection.is_outbound for connection in node.connections), "nobody has called it"
+
+
+def test_anti_entropy_converges_without_broadcast() -> None:
+    result = run_and_check("anti-entropy", **SMALL_OVERRIDES["anti-entropy"])
+    assert result["broadcast"]["brought_by_anti_entropy"] > 0
+    assert "HaveMessage" not in result["traffic"]["kinds"]
+    assert result["scenario_figures"]["rounds_of_30_s"] > 0.2
+
+
+def test_reconnect_cost_depends_on_changes() -> None:
+    metrics = run_and_check("reconnect", **SMALL_OVERRIDES["reconnect"])["scenario_figures"]
+    assert metrics["no_change"]["bytes_after_handshake"] <= 250
+    assert metrics["changes"]["kinds"]["ChangesResponse"] > 100 * 200
+    assert "ReconcileRequest" not in metrics["changes"]["kinds"]
+    assert metrics["changes_cursor_lost"]["kinds"]["ReconcileRequest"] > 0
+
+
+def test_bandwidth_grows_with_member_count() -> None:
+    small = run_and_check("cost", **SMALL_OVERRIDES["cost"])["cost"]
+    large = run_and_check("cost", **{**SMALL_OVERRIDES["cost"], "members": 5_000})["cost"]
+    assert (small["members"], large["members"]) == (500, 5_000)
+    assert large["payload_per_day"] == pytest.approx(10 * small["payload_per_day"], rel=0.05)
+    assert small["payload_per_day"] < small["sent_per_day"] < large["sent_per_day"]
+
+
+def test_queue_holds_one_item_per_member_on_slow_connection() -> None:
+    result = run_and_check("burst", **{**SMALL_OVERRIDES["burst"], "items": 60}, bandwidth_mbit=0.05)
+    assert 1 < result["health"]["longest_queue"] <= 30
+
+
+def test_reachable_nodes_keep_capacity_when_most_are_behind_nat() -> None:
+    result = run_and_check("nat", nodes=60, share=0.9, items=10, warm=20)
+    assert 30 < result["links"]["most"] <= 45
+
+
+# Protocol violations
+
+
+def test_unenforced_rule_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Control for the `rude` scenario."""
+    monkeypatch.setattr(head, "check_not_future", lambda head, now_ms: None)
+    violations = runner.run_simulation(runner.get_default_parameters("rude"), Environment().monotonic_ms)[0]["verdict"]
+    assert violations == ["A head of the future must be kept back. (8.5)"]
+
+
+def test_every_rule_is_exercised_for_any_seed() -> None:
+    tried = {run_scenario("rude", seed=seed)[0]["scenario_figures"]["rules_tried"] for seed in (1, 2, 3)}
+    assert len(tried) == 1
+    assert tried.pop() > 100
+    for seed in (1, 2, 3):
+        assert run_and_check("rude", seed=seed)["scenario_figures"]["rules_broken"] == []
+
+
+# Byzantine nodes
+
+
+@pytest.mark.parametrize("kind", BYZANTINE_KINDS)
+def test_byzantine_nodes_cannot_forge_or_suppress_items(kind: str) -> None:
+    result = run_and_check("liars", nodes=30, items=10, warm=20, kinds=kind)
+    metrics = result["scenario_figures"]
+    assert metrics["liars"] == {kind: 6}
+    assert metrics["all_delivered_while_they_lied"]
+    assert metrics["forged_accepted"] == 0
+    match kind:
+        case "forge":
+            assert metrics["forged"] > 0
+            assert metrics["links_dropped"] > 0
+            assert result["health"]["refused"]["bad_signature"] > 0
+        case "equivocate":
+            assert metrics["equivocations"] == 6
+            assert metrics["evidence_missing"] == 0
+        case "flood" | "replay":
+            assert result["traffic"]["groups"]["duplicates"] > 0
+
+
+# Invalid parameters
+
+
+@pytest.mark.parametrize(
+    ("scenario", "overrides", "message"),
+    [
+        ("random", {"nodes": 1}, "'nodes' must be from 2 to"),
+        ("random", {"loss": 0.9}, "'loss' must be from 0 to 0.5"),
+        ("random", {"latency_ms": -1.0}, "'latency ms' must be"),
+        ("liars", {"kinds": "forge,gossip"}, "no liars of kind 'gossip'"),
+        ("reconnect", {"nodes": 10, "held": 20}, "there must be 22 nodes"),
+        ("rude", {"nodes": 20}, "a full mesh of 12 nodes"),
+        ("nonsense", {}, "no scenario 'nonsense'"),
+    ],
+)
+def test_invalid_parameters_give_clear_error(scenario: str, overrides: dict[str, object], message: str) -> None:
+    with pytest.raises(InvalidSimulationError, match=message):
+        run_scenario(scenario, **overrides)

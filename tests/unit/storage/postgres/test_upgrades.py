@@ -1,0 +1,53 @@
+"""A PostgreSQL database is backed up before an upgrade, like a SQLite file."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from coopnode.common import config
+from coopnode.common.data_dir import DataDirectory
+from coopnode.common.environment import Environment
+from coopnode.core import keystore
+from coopnode.node import backup, upgrade
+from coopnode.storage import StorageError
+from coopnode.storage._sqlite_utils import Database
+from coopnode.storage.migrations import migrations
+from tests.support import postgres
+from tests.unit.storage.test_versions import FIRST_PENDING_MIGRATION, read_applied_migrations
+
+try:
+    from coopnode.storage.postgres import database
+except (ImportError, StorageError):
+    pytest.skip(postgres.MISSING_DRIVER_MESSAGE, allow_module_level=True)
+
+
+def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    data_dir, restored_dir = DataDirectory(tmp_path / "home"), DataDirectory(tmp_path / "taken")
+    data_dir.create()
+    restored_dir.create()
+    keystore.save_keys(data_dir.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
+    url = postgres.get_server().url(data_dir.database)
+    config.save_config(data_dir.config, config.NodeConfig(name="Mill", store=url))
+    all_migrations = migrations.pending(Database(memory=True))
+    names = [migration.name for migration in all_migrations]
+    old_migrations = all_migrations[: names.index(FIRST_PENDING_MIGRATION)]
+    with monkeypatch.context() as patch:
+        patch.setattr(database, "migrations", SimpleNamespace(name=migrations.name, pending=lambda _: old_migrations))
+        db = database.PostgresDatabase(data_dir.database, url)
+        db.write(lambda tables: tables.meta.set("kept", b"\x01"))
+        db.close()
+
+    assert "should you want to go back" in upgrade.backup_before_upgrade(data_dir, None, Environment()).lower()
+    (copy,) = upgrade.list_upgrade_backups(data_dir)
+    database.PostgresDatabase(data_dir.database, url).close()
+    assert upgrade.backup_before_upgrade(data_dir, None, Environment()) == "", "there is nothing left to take over"
+    backup._extract_backup(copy, None, restored_dir)
+    assert read_applied_migrations(restored_dir.database) == [migration.name for migration in old_migrations]
+    connection = sqlite3.connect(restored_dir.database)
+    assert connection.execute("SELECT value FROM meta WHERE name = 'kept'").fetchone() == (b"\x01",)
+    connection.close()

@@ -1,0 +1,62 @@
+"""Order tables: stock reservations, price limits and deferred orders."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.storage import Transaction, open_database
+from coopnode.storage.tables.orders import DeferredOrder, PriceLimitRow, ReservationRow
+
+FIRST, SECOND = b"1" * 16, b"2" * 16
+
+
+@pytest.fixture
+def tables(tmp_path: Path) -> Iterator[Transaction]:
+    db = open_database(tmp_path / "node.db")
+    yield db._writer
+    db.close()
+
+
+def test_reservations_expire_and_exclude_own_order(tables: Transaction) -> None:
+    tables.orders.set_reservations(FIRST, [ReservationRow("a", "", 2_000, 100), ReservationRow("b", "", 1_000, 0)])
+    tables.orders.set_reservations(SECOND, [ReservationRow("a", "", 3_000, 200)])
+    reserved = [tables.orders.get_reserved_milli("a", "", now_ms, exclude_thread_id=b"") for now_ms in (99, 100, 200)]
+    assert reserved == [5_000, 3_000, 0]
+    assert tables.orders.get_reserved_milli("a", "", 0, exclude_thread_id=FIRST) == 3_000
+    assert tables.orders.get_reserved_milli("a", "", 0, exclude_thread_id=b"", before_ms=200) == 2_000
+    assert tables.orders.get_reserved_milli("b", "", 0, exclude_thread_id=SECOND) == 0, (
+        "what was sold is no longer in the stock"
+    )
+    tables.orders.set_reservations(FIRST, [])
+    assert tables.orders.list_reservations(FIRST) == []
+
+
+def test_quote_requester_is_kept_until_order_or_expiry(tables: Transaction) -> None:
+    for requester, until_ms in ((FIRST, 100), (SECOND, 200)):
+        tables.orders.set_quote_reservation_expiry(requester, "a", until_ms)
+    tables.orders.prune_quote_reservations(200)
+    assert [tables.orders.get_quote_reservation_expiry_ms(member, "a") for member in (FIRST, SECOND)] == [None, 200]
+    tables.orders.set_quote_reservation_expiry(SECOND, "a", None)
+    assert tables.orders.get_quote_reservation_expiry_ms(SECOND, "a") is None
+
+
+def test_deferred_order_remains_until_resumed(tables: Transaction) -> None:
+    tables.orders.defer(FIRST, 10)
+    tables.orders.defer(FIRST, 20, recovered_seq=7)
+    tables.orders.defer(FIRST, 30, recovered_seq=9)
+    tables.orders.defer(SECOND, 5)
+    assert tables.orders.list_deferred() == [DeferredOrder(SECOND, 5, None), DeferredOrder(FIRST, 10, 7)]
+    assert tables.orders.pop_deferred(FIRST) == 7
+    assert tables.orders.pop_deferred(FIRST) is None
+    assert tables.orders.list_deferred() == [DeferredOrder(SECOND, 5, None)]
+
+
+def test_price_limit_is_deleted_with_its_personal_data(tables: Transaction) -> None:
+    price_limit = PriceLimitRow(FIRST, b"basket", 500, "EUR", "", '{"name": "B"}')
+    tables.orders.save_price_limit(price_limit)
+    assert tables.orders.get_price_limit(FIRST) == price_limit
+    tables.orders.delete_price_limit(FIRST)
+    assert tables.orders.get_price_limit(FIRST) is None

@@ -1,0 +1,123 @@
+"""Call every table method with the same random arguments on both engines and compare the results.
+
+This catches SQL that only SQLite accepts. Catalogs have their own tests, which run on both engines.
+"""
+
+from __future__ import annotations
+
+import inspect
+import random
+import types
+import typing
+from collections import Counter
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.storage import Database, StorageError, Transaction, database, open_database
+from coopnode.storage.tables.messages import MAX_INT64
+from tests.support import postgres
+
+STEPS = 2_000
+AMOUNTS = (0, 1, 2, 3, 7, 202612, 1_800_000_000_000)
+NAMES = ("", "a", "B", "open", "Mühle", "listing", "buyer", "seller", "guest", "waits", "100 %")
+EXCLUDED = {"connection", "catalogue"}
+UNORDERED_METHODS = {
+    *("feeds.keys", "trades.partners", "trades.forgettable", "items.evidence", "rooms.entries", "sales.unheard"),
+    *(
+        "shopping.all",
+        "sessions.all",
+        "letters.due_members",
+        "pending.every",
+        "trades.find",
+        "relayed.keys",
+        "letters.with_member",
+    ),
+}
+"""Methods whose callers treat the result as a set or ignore the order of ties."""
+ROW_ID_METHODS = {"letters.put", "letters.since", "letters.last_count", "notices.due"}
+"""Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
+ROW_ID_ARGUMENTS = {"before": MAX_INT64, "count": 0, "notice_id": 2**40}
+"""Fixed values for parameters that take row IDs."""
+
+
+def list_table_methods() -> dict[str, Callable[..., Any]]:
+    """Return all public table methods by qualified name, such as `meta.get`."""
+    table_types = typing.get_type_hints(Transaction, vars(database))
+    return {
+        f"{table}.{name}": method
+        for table, kind in table_types.items()
+        if table not in EXCLUDED
+        for name, method in inspect.getmembers(kind, inspect.isfunction)
+        if not name.startswith("_")
+    }
+
+
+def random_value(kind: Any, rng: random.Random) -> Any:
+    """Return a random value of the given type."""
+    origin, type_args = typing.get_origin(kind), typing.get_args(kind)
+    if origin in (typing.Union, types.UnionType):
+        return random_value(rng.choice(type_args), rng)
+    if origin is tuple:
+        if type_args[-1] is Ellipsis:
+            return tuple(random_value(type_args[0], rng) for _ in range(rng.randrange(3)))
+        return tuple(random_value(item, rng) for item in type_args)
+    if origin in (Iterable, Sequence, Collection, Container, list):
+        return [random_value(type_args[0], rng) for _ in range(rng.randrange(4))]
+    if origin is frozenset:
+        return frozenset(random_value(type_args[0], rng) for _ in range(rng.randrange(4)))
+    if origin in (Mapping, dict):
+        return {random_value(type_args[0], rng): random_value(type_args[1], rng) for _ in range(2)}
+    if kind is types.NoneType:
+        return None
+    if kind is bool:
+        return rng.random() < 0.5
+    if kind is int:
+        return rng.choice(AMOUNTS)
+    if kind in (str, Any):
+        return rng.choice(NAMES)
+    if kind is bytes:
+        return bytes([rng.randrange(4)]) * 32
+    if isinstance(kind, type) and issubclass(kind, Enum):
+        return rng.choice(list(kind))
+    hints = typing.get_type_hints(kind)
+    names = [item.name for item in fields(kind)] if is_dataclass(kind) else list(kind._fields)
+    return kind(**{name: random_value(hints[name], rng) for name in names})
+
+
+def call_method(store: Database, name: str, arguments: dict[str, Any]) -> Any:
+    """Return the call's result, or the type of the exception that it raises."""
+    table, method = name.split(".")
+
+    def call(tables: Transaction) -> Any:
+        value = getattr(getattr(tables, table), method)(**arguments)
+        return list(value) if isinstance(value, Iterator) else value
+
+    try:
+        result = store.write_unsynced(call)
+    except (StorageError, TypeError, ValueError, LookupError) as error:
+        return type(error)
+    if name in ROW_ID_METHODS:
+        return len(result) if isinstance(result, list) else None
+    return sorted(result, key=repr) if name in UNORDERED_METHODS else result
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> None:
+    stores = (open_database(tmp_path / "node.db"), postgres.get_server().open_database(tmp_path / "hub"))
+    rng, all_methods, successes = random.Random(seed), list_table_methods(), Counter[str]()
+    for step in range(STEPS):
+        name = rng.choice(list(all_methods)) if step >= len(all_methods) else list(all_methods)[step]
+        hints = typing.get_type_hints(all_methods[name])
+        hints.pop("return", None)
+        arguments = {item: ROW_ID_ARGUMENTS.get(item, random_value(kind, rng)) for item, kind in hints.items()}
+        item, other = (call_method(store, name, arguments) for store in stores)
+        assert item == other, (name, arguments)
+        successes[name] += not isinstance(item, type)
+    for store in stores:
+        store.close()
+    assert {name for name in all_methods if not successes[name]} == set()

@@ -1,0 +1,142 @@
+"""Schema upgrades are atomic, and an older program never modifies a newer database."""
+
+from __future__ import annotations
+
+import signal
+import sqlite3
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode import __version__
+from coopnode.storage import StorageError, database, open_database, versions
+from coopnode.storage._sqlite_utils import Database
+from coopnode.storage.migrations import migrations
+
+FIRST_PENDING_MIGRATION = "m018_bills"
+KILLED_MIGRATION_SCRIPT = """
+import os, signal, sys
+from pathlib import Path
+from coopnode.storage import open_store, schema
+
+@schema.migrations()
+def m999_is_killed(db):
+    os.kill(os.getpid(), signal.SIGKILL)
+
+open_store(Path(sys.argv[1]))
+"""
+
+
+def create_old_database(path: Path) -> list[str]:
+    """Create a database with an older schema and return its applied migrations."""
+    db: Any = Database(path)
+    migrations.apply(db, stop_before=FIRST_PENDING_MIGRATION)
+    db.conn.execute("INSERT INTO meta (name, value) VALUES ('kept', x'01')")
+    db.conn.commit()
+    db.conn.close()
+    return read_applied_migrations(path)
+
+
+def read_applied_migrations(path: Path) -> list[str]:
+    connection = sqlite3.connect(path)
+    try:
+        return [row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")]
+    finally:
+        connection.close()
+
+
+def test_old_database_is_upgraded_and_records_required_version(tmp_path: Path) -> None:
+    path = tmp_path / "node.db"
+    assert FIRST_PENDING_MIGRATION not in create_old_database(path)
+    for _ in range(2):
+        db = open_database(path)
+        assert db.read(lambda tables: tables.meta.get("kept")) == b"\x01"
+        assert db.read(lambda tables: tables.meta.get(versions.REQUIRED_VERSION_KEY)) == __version__.encode()
+        db.close()
+    assert FIRST_PENDING_MIGRATION in read_applied_migrations(path)
+
+
+def test_failed_migration_rolls_back_whole_upgrade(tmp_path: Path) -> None:
+    path = tmp_path / "node.db"
+    before = create_old_database(path)
+    connection = sqlite3.connect(path)
+    connection.execute("CREATE TABLE room_thread (in_the_way INTEGER)")
+    connection.commit()
+    with pytest.raises(StorageError, match="room_thread already exists"):
+        open_database(path)
+    assert read_applied_migrations(path) == before
+    connection.execute("DROP TABLE room_thread")
+    connection.commit()
+    connection.close()
+    open_database(path).close()
+    assert FIRST_PENDING_MIGRATION in read_applied_migrations(path)
+
+
+def test_killed_upgrade_is_rolled_back(tmp_path: Path) -> None:
+    path = tmp_path / "node.db"
+    before = create_old_database(path)
+    for _ in range(2):
+        killed = subprocess.run([sys.executable, "-c", KILLED_MIGRATION_SCRIPT, str(path)], check=False, timeout=60)
+        assert killed.returncode == -signal.SIGKILL
+        assert read_applied_migrations(path) == before
+    open_database(path).close()
+    assert FIRST_PENDING_MIGRATION in read_applied_migrations(path)
+
+
+def test_newer_database_error_names_required_version(tmp_path: Path) -> None:
+    path = tmp_path / "node.db"
+    open_database(path).close()
+    connection = sqlite3.connect(path)
+    connection.execute("UPDATE _sqlite_migrations SET name = 'm999_later' WHERE name = ?", (FIRST_PENDING_MIGRATION,))
+    connection.execute("UPDATE meta SET value = ? WHERE name = ?", (b"7.2.0", versions.REQUIRED_VERSION_KEY))
+    connection.commit()
+    connection.close()
+    with pytest.raises(StorageError) as caught:
+        open_database(path)
+    assert str(caught.value) == (
+        f"This data folder was written by a newer version of coopnode (it needs 7.2.0, this is {__version__}). "
+        "Install that version, as docs/upgrading.md says; nothing was changed."
+    )
+
+
+def test_full_disk_leaves_old_database_intact(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = tmp_path / "node.db"
+    before = create_old_database(path)
+    connect = database._connect
+
+    def connect_without_space(path: Path, cache_kb: int) -> sqlite3.Connection:
+        connection = connect(path, cache_kb)
+        connection.execute("PRAGMA max_page_count = 1")  # Caps the database at its current size.
+        return connection
+
+    with monkeypatch.context() as patch:
+        patch.setattr(database, "_connect", connect_without_space)
+        with pytest.raises(StorageError) as caught:
+            open_database(path)
+    assert str(caught.value) == f"The disk is full: free some space for {tmp_path} and try again. Nothing was lost."
+    assert read_applied_migrations(path) == before
+    open_database(path).close()
+    assert FIRST_PENDING_MIGRATION in read_applied_migrations(path)
+
+
+def test_upgrade_requeues_orders_that_share_a_cart(tmp_path: Path) -> None:
+    db = Database(tmp_path / "node.db")
+    migrations.apply(db, stop_before="m023_pools")
+    for thread_id, cart_id in ((b"together", b"b"), (b"alone", None)):
+        db.execute(
+            "INSERT INTO trade (thread, side, member_id, status, number, title, total_minor, currency, waits_for,"
+            " began_ms, changed_ms, basket_id) VALUES (?, 'buyer', ?, 'received', '', '', 1, 'EUR', '', 1, 1, ?)",
+            (thread_id, b"anna", cart_id),
+        )
+        db.execute(
+            "INSERT INTO turnover VALUES (?, ?, 202612, 'EUR', ?, 0, 1, 1, 1, 1, 0)", (thread_id, thread_id, b"anna")
+        )
+    db.execute("INSERT INTO account_of VALUES (?, ?)", (b"anna", b"root"))
+    db.conn.commit()
+    db.close()
+    upgraded = open_database(tmp_path / "node.db")
+    assert [order.thread_id for order in upgraded.read(lambda tables: tables.orders.list_deferred())] == [b"together"]
+    assert upgraded.read(lambda tables: tables.treasury_totals.get_roots()) == {}

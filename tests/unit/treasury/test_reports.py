@@ -1,0 +1,313 @@
+"""Tests for treasury reports: every node must compute the same totals from orders and journal entries."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory import operations as inventory_operations
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.governance.parameters import PolicyValue
+from coopnode.protocol.governance.state import PolicyEntry
+from coopnode.protocol.treasury import sales
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders import seller, turnover
+from coopnode.storage import Transaction
+from coopnode.treasury import operations as treasury_operations
+from coopnode.treasury import reports
+from tests.support.members import InMemoryCoop
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+
+FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
+PRICE_LIMIT = {"most_minor": 100_000, "currency": "EUR"}
+
+
+@pytest.fixture
+def post(net: InMemoryCoop) -> FakeTransport:
+    """Return three members, with one completed order for two units of anna's flour."""
+    net.create_coop("anna", "bert", "cara")
+    transport = FakeTransport(net)
+    transport.publish_contacts()
+    net.run_operation("anna", inventory_operations.add_listing, sku="flour", listing=FLOUR, quantity_milli=100_000)
+    buy_flour(transport, "bert", 2)
+    return transport
+
+
+def buy_flour(post: FakeTransport, buyer: str, quantity: int) -> str:
+    """Run an order for anna's flour from request to receipt."""
+    anna = post.net["anna"].member_id.hex()
+    order = post.execute(
+        buyer, order_operations.buy_from_member, member=anna, items=[["flour", quantity]], agreed=PRICE_LIMIT
+    )["thread"]
+    post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
+    post.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    return str(order)
+
+
+def publish_all_accounts(post: FakeTransport) -> None:
+    """Advance the clock by an hour and have every member publish their accounts."""
+    post.net.clock.tick(61)
+    for name in post.net.get_online_names():
+        post.net.run_operation(name, write_accounts)
+
+
+def write_accounts(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
+    box = MessageBox(tables, core)
+    turnover.publish_accounts(box)
+    return None, box.post_commit
+
+
+def appoint_treasurer(net: InMemoryCoop, name: str, until_ms: int = 2**50) -> None:
+    """Make a member the treasurer without holding an election."""
+    for shop in net.members.values():
+        membership = shop.context.require_membership()
+        membership.roster.offices["treasurer"] = ((net[name].member_id, until_ms),)  # type: ignore[index]
+
+
+def set_policy(net: InMemoryCoop, name: str, value: PolicyValue, since_ms: int = 0) -> None:
+    """Set a policy parameter without holding a vote."""
+    for shop in net.members.values():
+        roster = shop.context.require_membership().roster
+        roster.standing[name] = PolicyEntry(value, 0, since_ms)  # type: ignore[index]
+        roster.__dict__.pop("policy", None)
+
+
+def get_member_totals(report: Any, name: str) -> dict[str, str]:
+    (currency,) = report["currencies"]
+    (totals,) = [item for item in currency["members"] if item["member_name"] == name]
+    return {field: totals[field]["text"] for field in ("sold", "bought", "fee", "paid", "owes")}
+
+
+def test_all_nodes_compute_the_same_totals(post: FakeTransport) -> None:
+    publish_all_accounts(post)
+    reports = [post.net.run_operation(name, treasury_operations.show_treasury) for name in ("anna", "bert", "cara")]
+    assert reports[0]["differences"] == []
+    assert all(item["currencies"] == reports[0]["currencies"] for item in reports)
+    assert get_member_totals(reports[2], "anna")["sold"] == "20.00 EUR"
+    assert get_member_totals(reports[2], "bert")["bought"] == "20.00 EUR"
+
+
+def test_quoted_fee_applies_despite_later_fee_change(post: FakeTransport) -> None:
+    net, anna = post.net, post.net["anna"]
+    set_policy(net, "fee_bp", 200)
+    arguments = {"member": anna.member_id.hex(), "items": [["flour", 3]], "agreed": PRICE_LIMIT}
+    order = post.execute("cara", order_operations.buy_from_member, **arguments)["thread"]
+    set_policy(net, "fee_bp", 500, net.clock.now_us // 1_000)
+    assert net.run_operation("anna", order_operations.show_order, order=order)["coop_fee"]["text"] == "0.60 EUR"
+    assert net.run_operation("cara", order_operations.show_order, order=order)["coop_fee"] is None, "buyers owe none"
+    post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
+    post.execute("cara", order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    publish_all_accounts(post)
+    report = net.run_operation("bert", treasury_operations.show_treasury)
+    assert (get_member_totals(report, "anna")["fee"], report["differences"]) == ("0.60 EUR", [])
+
+
+def test_fee_is_owed_even_if_the_quote_omits_it(post: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_policy(post.net, "fee_bp", 200)
+    monkeypatch.setattr(seller, "parameters", SimpleNamespace(number=lambda *_: 0))
+    buy_flour(post, "cara", 3)
+    publish_all_accounts(post)
+    assert (
+        get_member_totals(post.net.run_operation("bert", treasury_operations.show_treasury), "anna")["fee"]
+        == "0.60 EUR"
+    )
+
+
+def test_unreported_sale_is_detected(post: FakeTransport) -> None:
+    thread_id = bytes.fromhex(buy_flour(post, "cara", 1))
+    post.net["anna"].context.write(lambda tables: tables.treasury_sales.set_order_sales(thread_id, []))
+    publish_all_accounts(post)
+    report = post.net.run_operation("cara", treasury_operations.show_treasury)
+    assert [(item["seller_name"], item["sold"]) for item in report["differences"]] == [("anna", None)]
+    assert get_member_totals(report, "anna")["sold"] == "30.00 EUR", "what the buyer has written counts"
+
+
+def test_accounts_are_published_at_most_hourly(post: FakeTransport) -> None:
+    publish_all_accounts(post)
+    buy_flour(post, "bert", 1)
+    before = post.net.run_operation("cara", treasury_operations.show_treasury)["currencies"]
+    post.net.run_operation("anna", write_accounts)
+    assert post.net.run_operation("cara", treasury_operations.show_treasury)["currencies"] == before
+    publish_all_accounts(post)
+    assert (
+        get_member_totals(post.net.run_operation("cara", treasury_operations.show_treasury), "anna")["sold"]
+        == "30.00 EUR"
+    )
+
+
+def test_only_treasurer_records_entries_and_all_nodes_see_them(post: FakeTransport) -> None:
+    net = post.net
+    fields = {"what": "contribution", "amount": "250", "name": "Mill | Street", "text": 'a "gift"'}
+    with pytest.raises(NodeError, match="Only the treasurer"):
+        net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
+    appoint_treasurer(net, "cara")
+    net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
+    net.run_operation("cara", treasury_operations.record_journal_entry, what="spending", amount="0.01", name="x")
+    with pytest.raises(InvalidInputError, match="cannot be booked"):
+        net.run_operation("cara", treasury_operations.record_journal_entry, **{**fields, "what": "loan"})
+    (euros,) = net.run_operation("bert", treasury_operations.show_treasury)["currencies"]
+    assert euros["balance"]["text"] == "249.99 EUR"
+    assert [(item["who"], item["by"]) for item in euros["undecided"]] == [("x", "cara")]
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"what": "fee"}, "Say which member"),
+        ({"amount": "-5"}, "-5"),
+        ({"amount": "0"}, "cannot be booked"),
+        ({"amount": "1.5", "currency": "JPY"}, "1.5"),
+        ({"amount": "1", "currency": "euros"}, "cannot be booked"),
+        ({"day": "2999-01-01"}, "not moved yet"),
+        ({"day": "31.12.2026"}, "like 2026-12-31"),
+        ({"link": "javascript:alert(1)"}, "begins with https"),
+        ({"what": "spending", "vote": "ab"}, "No vote has decided"),
+        ({"period": "2026-13"}, "is no time"),
+    ],
+)
+def test_invalid_journal_entry_is_rejected(post: FakeTransport, fields: dict[str, str], message: str) -> None:
+    appoint_treasurer(post.net, "cara")
+    with pytest.raises(InvalidInputError, match=message):
+        post.net.run_operation(
+            "cara", treasury_operations.record_journal_entry, **{"what": "contribution", "amount": "1", **fields}
+        )
+
+
+def test_former_treasurer_cannot_record_entries(post: FakeTransport) -> None:
+    net = post.net
+    until_ms = net.clock.now_us // 1_000 + 60_000
+    appoint_treasurer(net, "cara", until_ms)
+    net.run_operation("cara", treasury_operations.record_journal_entry, what="contribution", amount="5")
+    net.clock.tick(2)
+    with pytest.raises(NodeError, match="Only the treasurer"):
+        net.run_operation("cara", treasury_operations.record_journal_entry, what="contribution", amount="5")
+    late = {"what": "spending", "at_ms": until_ms + 1, "amount_minor": 400, "currency": "EUR"}
+    net.run_operation(
+        "cara", lambda tables, core: (None, own_records.publish_records(tables, core, [("booking", b"late", late)]))
+    )
+    assert (
+        net.run_operation("bert", treasury_operations.show_treasury)["currencies"][0]["balance"]["text"] == "5.00 EUR"
+    )
+
+
+def test_fee_payment_counts_toward_its_stated_month(post: FakeTransport) -> None:
+    publish_all_accounts(post)
+    appoint_treasurer(post.net, "cara")
+    anna, now_ms = post.net["anna"].member_id.hex(), post.net.clock.now_us // 1_000
+    month = str(sales.to_month(now_ms))
+    for period in (f"{month[:4]}-{month[4:]}", "2001"):
+        post.net.run_operation(
+            "cara", treasury_operations.record_journal_entry, what="fee", amount="0.10", member=anna, period=period
+        )
+    assert (
+        get_member_totals(post.net.run_operation("bert", treasury_operations.show_treasury), "anna")["paid"]
+        == "0.10 EUR"
+    )
+    assert (
+        get_member_totals(post.net.run_operation("bert", treasury_operations.show_treasury, period="2001"), "anna")[
+            "owes"
+        ]
+        == "-0.10 EUR"
+    )
+
+
+def test_patronage_refunds_match_on_all_nodes_and_add_up(post: FakeTransport) -> None:
+    net = post.net
+    buy_flour(post, "cara", 1)
+    publish_all_accounts(post)
+    appoint_treasurer(net, "cara")
+    set_policy(net, "refund_key", "trade")
+    net.run_operation("cara", treasury_operations.record_journal_entry, what="contribution", amount="100.01")
+    net.run_operation("cara", treasury_operations.record_journal_entry, what="spending", amount="10", name="Hall")
+    year = str(sales.to_month(net.clock.now_us // 1_000) // 100)
+    bert = net["bert"].member_id.hex()
+    net.run_operation(
+        "cara", treasury_operations.record_journal_entry, what="refund", amount="3", member=bert, period=year
+    )
+    reports = [
+        net.run_operation(name, treasury_operations.show_treasury)["currencies"][0] for name in ("anna", "bert", "cara")
+    ]
+    assert reports[0] == reports[1] | {"own_node": reports[0]["own_node"]} == reports[2]
+    parts = {item["member_name"]: item["refund"]["minor"] + item["refunded"]["minor"] for item in reports[0]["members"]}
+    assert parts == {"anna": 3_601, "bert": 2_400, "cara": 1_200}
+    assert sum(parts.values()) + reports[0]["reserve"]["minor"] == 9_001, "all of what came in, less what was spent"
+
+
+def test_report_includes_node_costs(post: FakeTransport) -> None:
+    net = post.net
+    net.run_operation("anna", treasury_operations.report_node_cost, amount="6.50")
+    net.run_operation("bert", treasury_operations.report_node_cost, amount="3.50", text="a small server")
+    (euros,) = net.run_operation("cara", treasury_operations.show_treasury)["currencies"]
+    assert (euros["nodes"]["members"], euros["nodes"]["month"]["text"]) == (2, "10.00 EUR")
+    net.run_operation("bert", treasury_operations.report_node_cost, amount="0")
+    assert net.run_operation("cara", treasury_operations.show_treasury)["currencies"][0]["nodes"]["members"] == 1
+
+
+@pytest.mark.parametrize("period", ["26", "2026-13", "2026-00", "soon"])
+def test_invalid_period_is_rejected(post: FakeTransport, period: str) -> None:
+    with pytest.raises(InvalidInputError, match="is no time"):
+        post.net.run_operation("anna", treasury_operations.show_treasury, period=period)
+
+
+@pytest.fixture
+def net_with_journal(post: FakeTransport) -> InMemoryCoop:
+    """Return a co-op whose journal entries contain field separators and quotes."""
+    appoint_treasurer(post.net, "cara")
+    for what, amount in (("contribution", "250"), ("rebate", "0.01"), ("spending", "0.12")):
+        fields = {"what": what, "amount": amount, "name": 'A | "B"; \\ C', "text": "x ; y"}
+        post.net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
+    return post.net
+
+
+def test_hledger_computes_the_same_balance(net_with_journal: InMemoryCoop, tmp_path: Path) -> None:
+    tool = shutil.which("hledger")
+    if tool is None:
+        pytest.skip("hledger is not installed")
+    file = tmp_path / "purse.journal"
+    file.write_text(
+        net_with_journal.run_operation("bert", treasury_operations.export_treasury_journal)["text"], "utf-8"
+    )
+    result = subprocess.run(
+        [tool, "-f", str(file), "balance", "--no-total", "Assets"], capture_output=True, text=True, check=False
+    )
+    assert result.returncode == 0, result.stderr
+    assert result.stdout.split() == ["249.89", "EUR", "Assets:Purse"]
+
+
+def test_beancount_export_opens_accounts_and_escapes_text(net_with_journal: InMemoryCoop) -> None:
+    lines = net_with_journal.run_operation("bert", treasury_operations.export_treasury_journal, form="beancount")[
+        "text"
+    ].splitlines()
+    assert lines[0] == "2027-01-15 open Assets:Purse"
+    assert lines.count('2027-01-15 * "A / \'B\', / C" "x , y"') == 3
+
+
+def test_csv_export_escapes_formulas(post: FakeTransport) -> None:
+    net = post.net
+    appoint_treasurer(net, "cara")
+    net.run_operation("cara", treasury_operations.record_journal_entry, what="rebate", amount="0.05", name="=1+1")
+    text = net.run_operation("bert", treasury_operations.export_treasury_journal, form="csv")["text"]
+    assert "'=1+1,0.05,EUR" in text
+
+
+def test_only_the_expense_exceeding_the_approval_is_flagged(
+    post: FakeTransport, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    appoint_treasurer(post.net, "cara")
+    approval = reports.ApprovedSpending(bytes(32), "Leaflets", 10_000, "EUR")
+    monkeypatch.setattr(reports, "list_approved_spending", lambda *_: (approval,))
+    for _ in range(2):
+        post.net.run_operation(
+            "cara", treasury_operations.record_journal_entry, what="spending", amount="80", name="Print shop", vote="00"
+        )
+    (euros,) = post.net.run_operation("bert", treasury_operations.show_treasury)["currencies"]
+    assert (len(euros["bookings"]), len(euros["undecided"])) == (2, 1)

@@ -1,0 +1,217 @@
+"""Tests for central billing: every node must compute the same monthly statements."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory import operations as inventory_operations
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.sales.invoices import operations as invoice_operations
+from coopnode.sales.orders import buyer
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.storefronts import earnings, licenses
+from coopnode.storage import Transaction
+from coopnode.treasury import operations as treasury_operations
+from tests.support.members import InMemoryCoop
+from tests.unit.p2p.messaging.fake_transport import FakeTransport
+from tests.unit.treasury.test_reports import (
+    FLOUR,
+    PRICE_LIMIT,
+    appoint_treasurer,
+    publish_all_accounts,
+    set_policy,
+    write_accounts,
+)
+
+MONTH = "2027-01"
+
+
+@pytest.fixture
+def post(net: InMemoryCoop) -> FakeTransport:
+    """Return three flour sellers that use central billing with a 2 % fee."""
+    net.create_coop("anna", "bert", "cara")
+    transport = FakeTransport(net)
+    transport.publish_contacts()
+    set_policy(net, "central_billing", "yes")
+    set_policy(net, "fee_bp", 200)
+    for name in ("anna", "bert", "cara"):
+        net.run_operation(name, inventory_operations.add_listing, sku="flour", listing=FLOUR, quantity_milli=100_000)
+    return transport
+
+
+def complete_order(post: FakeTransport, seller: str, buyer: str, quantity: int) -> str:
+    """Run an order for flour from request to receipt."""
+    member = post.net[seller].member_id.hex()
+    order = post.execute(
+        buyer, order_operations.buy_from_member, member=member, items=[["flour", quantity]], agreed=PRICE_LIMIT
+    )["thread"]
+    post.execute(seller, order_operations.submit_order_event, order=order, side="seller", step="parcel")
+    post.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    return str(order)
+
+
+def get_balances(post: FakeTransport, name: str = "cara", field: str = "balance") -> dict[str, int]:
+    """Return one field of every member's statement, as computed by the named node."""
+    (euros,) = post.net.run_operation(name, treasury_operations.show_statement, period=MONTH)["currencies"]
+    return {row["member_name"]: row[field]["minor"] for row in euros["members"]}
+
+
+def test_all_nodes_compute_the_same_balanced_statements(post: FakeTransport) -> None:
+    complete_order(post, "anna", "bert", 2)
+    complete_order(post, "bert", "cara", 3)
+    complete_order(post, "cara", "anna", 1)
+    publish_all_accounts(post)
+    responses = [
+        post.net.run_operation(name, treasury_operations.show_statement, period=MONTH)
+        for name in ("anna", "bert", "cara")
+    ]
+    assert responses[0]["currencies"] == responses[1]["currencies"] == responses[2]["currencies"]
+    assert get_balances(post) == {"anna": 2_140 - 1_070 - 40, "bert": 3_210 - 2_140 - 60, "cara": 1_070 - 3_210 - 20}
+    assert sum(get_balances(post).values()) + responses[0]["currencies"][0]["coop"]["minor"] == 0
+    (statement,) = responses[0]["bills"]
+    assert [(row["member_name"], row["sold"]["minor"], row["bought"]["minor"]) for row in statement["partners"]] == [
+        ("bert", 2_140, 0),
+        ("cara", 0, 1_070),
+    ]
+    table = post.net.run_operation("bert", treasury_operations.export_statements, period=MONTH)["text"].splitlines()
+    assert table[1].endswith(",anna,EUR,21.40,0.00,10.70,0.00,0.40,10.30,10.30")
+
+
+def test_centrally_billed_order_cannot_be_paid_separately(post: FakeTransport) -> None:
+    net = post.net
+    net.run_operation("anna", invoice_operations.update_invoice_settings, said={"iban": "DE89370400440532013000"})
+    order = complete_order(post, "anna", "bert", 2)
+    details = net.run_operation("bert", order_operations.show_order, order=order)
+    assert (details["on_bill"], details["bill_month"]) == (True, 202701)
+    with pytest.raises(InvalidInputError, match="pay that bill, and nothing by itself"):
+        post.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
+    (invoice,) = post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="bill")[
+        "bills"
+    ]
+    assert (invoice["account"], invoice["due_ms"]) == (None, None)
+    assert (
+        "Paid through the co-op"
+        in net.run_operation("bert", invoice_operations.export_document, order=order, paper="invoice")["ubl"]
+    )
+    post.execute(
+        "anna",
+        order_operations.submit_order_event,
+        order=order,
+        side="seller",
+        step="paid",
+        said={"amount_minor": 2_140},
+    )
+    publish_all_accounts(post)
+    assert get_balances(post) == {"anna": -40, "bert": 0}, "paid in cash after all: the fee is left"
+
+
+def test_orders_placed_before_central_billing_are_paid_directly(post: FakeTransport) -> None:
+    set_policy(post.net, "central_billing", "no")
+    order = complete_order(post, "anna", "bert", 2)
+    set_policy(post.net, "central_billing", "yes")
+    assert not post.net.run_operation("bert", order_operations.show_order, order=order)["on_bill"]
+    post.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
+    publish_all_accounts(post)
+    assert get_balances(post) == {"anna": -40}
+
+
+def test_sale_reported_by_one_side_is_not_billed(post: FakeTransport) -> None:
+    complete_order(post, "anna", "bert", 2)
+    post.net.clock.tick(61)
+    post.net.run_operation("anna", write_accounts)
+    (mismatch,) = post.net.run_operation("cara", treasury_operations.show_statement, period=MONTH)["rests"]
+    assert (mismatch["seller_name"], mismatch["sold"]["minor"], mismatch["bought"]["minor"]) == ("anna", 2_140, 0)
+    assert get_balances(post) == {"anna": -40}
+
+
+def test_treasurer_settles_statements_without_counting_them_as_income(post: FakeTransport) -> None:
+    net = post.net
+    complete_order(post, "anna", "bert", 2)
+    publish_all_accounts(post)
+    anna, bert = (net[name].member_id.hex() for name in ("anna", "bert"))
+    with pytest.raises(NodeError, match="Only the treasurer"):
+        net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, period=MONTH)
+    appoint_treasurer(net, "cara")
+    for fields, message in (
+        ({"period": "2027"}, "for one month"),
+        ({"period": MONTH, "seen": "1.00 EUR"}, "has changed since"),
+        ({"period": MONTH, "currency": "chf"}, "Nothing is open"),
+        ({}, "Nothing is open"),
+    ):
+        with pytest.raises(InvalidInputError, match=message):
+            net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, **fields)
+    net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH, seen="-21.40 EUR")
+    (treasury,) = net.run_operation("anna", treasury_operations.show_treasury)["currencies"]
+    assert (treasury["balance"]["minor"], treasury["passing"]["minor"], treasury["came_in"]["minor"]) == (
+        2_140,
+        2_140,
+        0,
+    )
+    net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, period=MONTH)
+    (treasury,) = net.run_operation("anna", treasury_operations.show_treasury)["currencies"]
+    assert (treasury["balance"]["minor"], treasury["passing"]["minor"], treasury["came_in"]["minor"]) == (40, 0, 40)
+    assert get_balances(post, "bert", "open") == {"anna": 0, "bert": 0}
+    journal = net.run_operation("bert", treasury_operations.export_treasury_journal, form="beancount")["text"]
+    assert journal.count("open Liabilities:Members") == 1
+
+
+def test_repeated_settlement_is_recorded_once(post: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
+    net = post.net
+    complete_order(post, "anna", "bert", 2)
+    publish_all_accounts(post)
+    appoint_treasurer(net, "cara")
+    bert = net["bert"].member_id.hex()
+    with monkeypatch.context() as patch:
+        patch.setattr(NodeContext, "publish", lambda *_: PostCommit())
+        net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
+        with pytest.raises(InvalidInputError, match="Nothing is open"):
+            net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
+    net.run_operation("cara", treasury_operations.report_node_cost, amount="1")
+    assert get_balances(post, "anna", "open")["bert"] == 0
+
+
+@pytest.mark.parametrize("what", ["payment", "payout"])
+def test_partial_payment_requires_member_and_month(post: FakeTransport, what: str) -> None:
+    appoint_treasurer(post.net, "cara")
+    fields: dict[str, str] = {"what": what, "amount": "1"}
+    with pytest.raises(InvalidInputError, match="which member"):
+        post.net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
+    with pytest.raises(InvalidInputError, match="which month"):
+        post.net.run_operation(
+            "cara", treasury_operations.record_journal_entry, **fields, member=post.net["anna"].member_id.hex()
+        )
+
+
+@pytest.mark.parametrize("by_guest", [False, True])
+def test_storefront_commission_appears_on_both_statements(post: FakeTransport, by_guest: bool) -> None:
+    """Anna's flour is sold through bert's storefront, to cara or to a guest on bert's node."""
+    net, bert = post.net, post.net["bert"].member_id
+    post.execute("anna", licenses.grant_license, said={"commission_bp": 1_000})
+    via = {"via": {"member": bert, "storefront": "corner"}}
+
+    def place_order(tables: Transaction, core: NodeContext) -> tuple[Any, PostCommit]:
+        box, agreed = MessageBox(tables, core), buyer.PriceLimit(10_000, "EUR")
+        seat = buyer.GUEST_SEAT if by_guest else buyer.MEMBER_SEAT
+        thread_id = buyer.request_quote(
+            box, net["anna"].member_id, [("flour", 2)], via, {}, bytes(16), seat=seat, price_limit=agreed
+        )
+        return thread_id.hex(), box.post_commit
+
+    order = post.execute("bert" if by_guest else "cara", place_order)
+    post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
+    post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="complete")
+    publish_all_accounts(post)
+    bought = 0 if by_guest else 2_140
+    balances_by_member = get_balances(post)
+    assert balances_by_member == {"anna": bought - 200 - 40, "bert": 200, **({} if by_guest else {"cara": -bought})}
+    assert not net.run_operation("cara", treasury_operations.show_statement, period=MONTH)["rests"]
+    (owed,) = net.run_operation("anna", earnings.list_commissions)["owed"]
+    assert (owed["due"]["minor"], owed["on_bill"]["minor"], owed["open"]["minor"]) == (200, 200, 0)
+    with pytest.raises(NotFoundError, match="Nothing is due"):
+        net.run_operation("anna", earnings.mark_commissions_paid, member="bert", owed=True)
+    assert net.run_operation("cara", treasury_operations.show_treasury)["differences"] == []

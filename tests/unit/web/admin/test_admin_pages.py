@@ -1,0 +1,670 @@
+"""The admin pages: authentication, CSRF defenses, and inventory, shipping and voting forms."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import dataclass, replace
+from io import BytesIO
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+from PIL import Image
+
+from coopnode.governance import operations as governance_operations
+from coopnode.inventory import operations as inventory_operations
+from coopnode.storage.tables.sessions import SessionTable
+from coopnode.web.admin import inventory_import
+from coopnode.web.middleware import csrf, sessions
+from tests.unit.web.harness import (
+    HttpResponse,
+    LocalCoop,
+    RunningNode,
+    listing_record,
+    running_node,
+    stock_record,
+    wait_until,
+)
+from tests.unit.web.shop.test_catalog import parse_page
+
+USER_AGENT = "Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0"
+PASSPHRASE = "seven brown loaves"
+
+
+@dataclass
+class AdminSession:
+    """A logged-in browser. It has no cookie jar, so each test shows exactly what is sent."""
+
+    node: RunningNode
+    token: str
+    form: str
+
+    @property
+    def cookie(self) -> str:
+        return f"{session_cookie_name(self.node)}={self.token}"
+
+    async def get(self, path: str) -> HttpResponse:
+        return await self.node.get(path, headers={"Cookie": self.cookie})
+
+    async def post_form(self, path: str, headers: dict[str, str] | None = None, /, **fields: str) -> HttpResponse:
+        origin = {"Origin": self.node.url, "Sec-Fetch-Site": "same-origin", "Cookie": self.cookie}
+        return await self.node.request(
+            "POST", path, data={"form": self.form, **fields}, headers=origin | (headers or {})
+        )
+
+
+def session_cookie_name(node: RunningNode) -> str:
+    return sessions.get_session_cookie_name(node.node.context.member_id)
+
+
+async def new_login_token(node: RunningNode) -> str:
+    return await node.node.write(sessions.create_login_token, node.node.context.env)
+
+
+async def submit_login(node: RunningNode, headers: dict[str, str] | None = None, **fields: str) -> HttpResponse:
+    request_headers = {"Origin": node.url, "User-Agent": USER_AGENT} | (headers or {})
+    return await node.request("POST", "/login", data=fields, headers=request_headers)
+
+
+def session_token(response: HttpResponse, node: RunningNode) -> str:
+    match = re.match(f"{session_cookie_name(node)}=([0-9a-f]+);", response.headers.get("Set-Cookie", ""))
+    return "" if match is None else match[1]
+
+
+async def log_in_admin(node: RunningNode) -> AdminSession:
+    token = session_token(await submit_login(node, token=await new_login_token(node)), node)
+    return AdminSession(node, token, sessions.get_csrf_token(token))
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    local_coop = LocalCoop(tmp_path)
+    local_coop.create("Anna's Tools")
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def node(coop: LocalCoop) -> AsyncIterator[RunningNode]:
+    async with running_node(coop.shops[0]) as server:
+        yield server
+
+
+@pytest.fixture
+async def member(node: RunningNode) -> AdminSession:
+    return await log_in_admin(node)
+
+
+async def stock_quantity(node: RunningNode, sku: str) -> Any:
+    (item,) = (await node.perform(inventory_operations.list_listings, text=sku))["articles"]
+    return item["quantity"]
+
+
+# Authentication
+
+
+async def test_login_link_works_once(node: RunningNode) -> None:
+    link = await new_login_token(node)
+    assert "Log in with this browser" in parse_page(await node.get(f"/login/{link}")).text
+    assert (
+        "Log in with this browser" in parse_page(await node.get(f"/login/{link}")).text
+    )  # a GET does not consume the link
+    response = await submit_login(node, token=link, to="/own/stock")
+    assert (response.status, response.headers["Location"]) == (303, "/own/stock")
+    assert {"HttpOnly", "SameSite=Strict", "Path=/"} <= set(response.headers["Set-Cookie"].split("; "))
+    assert "has been used or is too old" in parse_page(await submit_login(node, token=link), 403).text
+    assert "has been used or is too old" in parse_page(await node.get(f"/login/{link}")).text
+
+
+async def test_unconsumed_login_link_would_be_reusable(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Control for the previous test, with single use disabled."""
+    monkeypatch.setattr(SessionTable, "consume_login_link", SessionTable.is_login_link_valid)
+    link = await new_login_token(node)
+    assert [session_token(await submit_login(node, token=link), node) != "" for _ in range(2)] == [True, True]
+
+
+async def test_login_links_and_sessions_expire(node: RunningNode, coop: LocalCoop) -> None:
+    link = await new_login_token(node)
+    coop.clock.ahead_ms += sessions.LOGIN_LINK_TTL_MS + 1
+    assert (await submit_login(node, token=link)).status == 403
+    member = await log_in_admin(node)
+    assert (await member.get("/own")).status == 200
+    coop.clock.ahead_ms += sessions.SESSION_IDLE_TIMEOUT_MS + 1
+    assert (await member.get("/own")).headers["Location"] == "/login?to=%2Fown"
+    member = await log_in_admin(node)
+    for _ in range(sessions.SESSION_MAX_AGE_MS // sessions.SESSION_IDLE_TIMEOUT_MS * 2 + 1):
+        coop.clock.ahead_ms += sessions.SESSION_IDLE_TIMEOUT_MS // 2
+        last = await member.get("/own")
+    assert last.status == 303  # even an active session has a maximum lifetime
+
+
+async def test_database_holds_no_usable_tokens(node: RunningNode, member: AdminSession) -> None:
+    link = await new_login_token(node)
+    folder = node.node.context.data_dir.path
+    database_bytes = b"".join(path.read_bytes() for path in folder.glob("node.db*"))
+    for secret in (link, member.token):
+        assert secret.encode() not in database_bytes
+        assert bytes.fromhex(secret) not in database_bytes
+
+
+async def test_session_fixation_is_prevented(node: RunningNode) -> None:
+    planted = "ab" * 32
+    cookie = {"Cookie": f"{session_cookie_name(node)}={planted}"}
+    response = await submit_login(node, cookie, token=await new_login_token(node))
+    assert session_token(response, node) not in ("", planted)
+    assert (await node.get("/own", headers=cookie)).status == 303
+
+
+async def test_public_url_is_accepted_as_origin(node: RunningNode) -> None:
+    node.node.context.config = replace(node.node.context.config, public_url="https://shop.example")
+    response = await submit_login(node, {"Origin": "https://shop.example"}, token=await new_login_token(node))
+    assert (response.status, "Secure" in response.headers["Set-Cookie"]) == (303, True)
+    response = await submit_login(node, token=await new_login_token(node))  # the operator, on the same machine
+    assert (response.status, "Secure" in response.headers["Set-Cookie"]) == (303, False)
+    assert (
+        await submit_login(node, {"Origin": "https://other.example"}, token=await new_login_token(node))
+    ).status == 403
+
+
+async def test_admin_pages_require_login(node: RunningNode) -> None:
+    for path in ("/own", "/own/stock", "/own/health", "/own/browsers", "/own/profile", "/own/propose"):
+        response = await node.get(path)
+        assert (response.status, response.headers["Cache-Control"]) == (303, "no-store")
+    for path in ("/own/stock/quantity", "/own/stock/import", "/own/passphrase", "/own/propose", "/own/leave"):
+        assert (await node.request("POST", path, data={"sku": "h"})).status == 401
+    assert "My shop" not in parse_page(await node.get("/")).text
+
+
+async def test_open_redirects_are_prevented(node: RunningNode) -> None:
+    for to in ("https://elsewhere.example", "//elsewhere.example", "/\\elsewhere.example", "/ownership"):
+        assert (await submit_login(node, token=await new_login_token(node), to=to)).headers["Location"] == "/own"
+    assert (await node.get("/language/de?to=//elsewhere.example")).headers["Location"] == "/"
+
+
+# CSRF and brute-force defenses, each tested on and off
+
+ATTACKS = {
+    "a page at another port": ("check_origin", {"Origin": "http://127.0.0.1:1"}, {}),
+    "a page of another site": ("check_origin", {"Sec-Fetch-Site": "cross-site"}, {}),
+    "a page without an address": ("check_origin", {"Origin": "null"}, {}),
+    "a form that was not made here": ("check_form", {}, {"form": "0" * 64}),
+    "a name that leads here for a moment": (
+        "check_host",
+        {"Host": "elsewhere.example", "Origin": "http://elsewhere.example"},
+        {},
+    ),
+}
+
+
+@pytest.mark.parametrize("attack", ATTACKS)
+@pytest.mark.parametrize("defended", [True, False])
+async def test_each_defense_stops_its_attack(
+    member: AdminSession, attack: str, defended: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    defense, headers, fields = ATTACKS[attack]
+    await member.node.publish(listing_record("h", "Hammer"), stock_record("h", said_ms=1, quantity_milli=5_000))
+    if not defended:
+        monkeypatch.setattr(csrf, defense, lambda *_: None)
+    response = await member.post_form("/own/stock/quantity", headers, **{"sku": "h", "quantity": "0"} | fields)
+    assert (response.status in (403, 421), await stock_quantity(member.node, "h")) == (
+        (True, "5") if defended else (False, "0")
+    )
+
+
+@pytest.mark.parametrize("defended", [True, False])
+async def test_passphrase_guessing_is_throttled(
+    node: RunningNode, coop: LocalCoop, defended: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await node.node.write(sessions.set_passphrase, node.node.context.env, PASSPHRASE)
+    if not defended:
+        monkeypatch.setattr(sessions.LoginThrottle, "check", lambda *_: None)
+    for _ in range(sessions.MAX_FREE_ATTEMPTS):
+        assert "This is not the passphrase." in parse_page(await submit_login(node, passphrase="guess"), 403).text
+    response = await submit_login(node, passphrase=PASSPHRASE)
+    assert response.status == (429 if defended else 303)
+    assert session_token(await submit_login(node, token=await new_login_token(node)), node)  # a login link still works
+    coop.clock.ahead_ms += 2 * sessions.MINUTE_MS
+    assert session_token(await submit_login(node, passphrase=PASSPHRASE), node)
+
+
+# Admin forms
+
+
+async def test_session_and_passphrase_management(node: RunningNode, member: AdminSession) -> None:
+    other = await log_in_admin(node)
+    rendered = parse_page(await member.get("/own/browsers"))
+    assert rendered.text.count("Firefox, Linux") == 2
+    (session_id,) = [field["value"] for tag, field in rendered.tags if tag == "input" and field.get("name") == "id"]
+    assert (await member.post_form("/own/browsers/end", id=session_id or "")).status == 303
+    assert (await other.get("/own")).status == 303
+    assert (await member.post_form("/own/browsers/end", id="zz")).status == 409
+    assert "12 to 200 characters" in parse_page(await member.post_form("/own/passphrase", passphrase="short"), 400).text
+    assert (await member.post_form("/own/passphrase", passphrase=PASSPHRASE)).status == 303
+    assert "Passphrase" in parse_page(await node.get("/login")).text
+    assert session_token(await submit_login(node, passphrase=PASSPHRASE), node)
+    assert (await member.post_form("/own/passphrase", passphrase="")).status == 303
+    assert (await submit_login(node, passphrase=PASSPHRASE)).status == 403
+    assert (await member.post_form("/own/leave")).headers["Location"] == "/"
+    assert (await member.get("/own")).status == 303
+
+
+async def test_product_is_created_edited_and_removed(node: RunningNode, member: AdminSession) -> None:
+    product = {
+        "title": "Rye bread",
+        "price": "4,20",
+        "currency": "eur",
+        "quantity": "12",
+        "text": "Sour.\r\nDark.",
+        "category": "Food > Bread",
+        "tax": "7",
+        "tax_included": "1",
+        "attributes": "Flour: rye\nSalt: 1.8 %",
+    }
+    assert "Your shop is empty" in parse_page(await member.get("/own/stock")).text
+    assert (await member.post_form("/own/stock/article", is_new="1", **product)).status == 303
+    stored = (await node.perform(inventory_operations.show_listing, sku="rye-bread"))["listing"]
+    assert stored == {
+        "title": "Rye bread",
+        "price_minor": 420,
+        "currency": "EUR",
+        "text": "Sour.\nDark.",
+        "category": ["Food", "Bread"],
+        "tax_bp": 700,
+        "tax_included": True,
+        "attributes": {"Flour": "rye", "Salt": "1.8 %"},
+    }
+    form = parse_page(await member.get("/own/stock/article?sku=rye-bread"))
+    assert {"Rye bread", "4.20", "12", "Food > Bread", "7"} <= set(form.attribute_values("input", "value"))
+    again = await member.post_form("/own/stock/article", is_new="1", sku="rye-bread", **product)
+    assert "You have an article with this number already." in parse_page(again, 400).text
+    invalid = parse_page(
+        await member.post_form("/own/stock/article", sku="rye-bread", **product | {"price": "dear"}), 400
+    )
+    assert "dear" in invalid.attribute_values("input", "value")  # the input is preserved
+
+    quick = await member.post_form(
+        "/own/stock/quantity", {"Accept": "application/json"}, sku="rye-bread", quantity="2,5"
+    )
+    assert quick.json() == {"done": True}
+    assert await stock_quantity(node, "rye") == "2.5"
+    assert (await member.post_form("/own/stock/quantity", sku="rye-bread", quantity="many")).status == 400
+    assert "Rye bread" in parse_page(await member.get("/own/stock?q=RYE")).text
+    assert "You have no such article." in parse_page(await member.get("/own/stock?q=wheat")).text
+    assert (await member.post_form("/own/stock/remove", sku="rye-bread")).status == 303
+    assert "Your shop is empty" in parse_page(await member.get("/own/stock")).text
+
+
+async def test_fields_missing_from_the_form_are_preserved(node: RunningNode, member: AdminSession) -> None:
+    await node.publish(
+        listing_record("h", "Hammer", mpn="H-1", picture_urls=["https://shop.example/h.jpg"], weight_g=500)
+    )
+    assert (await member.post_form("/own/stock/article", sku="h", title="Claw hammer")).status == 303
+    stored = (await node.perform(inventory_operations.show_listing, sku="h"))["listing"]
+    assert stored["title"] == "Claw hammer"
+    assert (stored["mpn"], stored["weight_g"], len(stored["picture_urls"])) == ("H-1", 500, 1)
+
+
+@pytest.mark.parametrize(
+    ("tax_fields", "expected"),
+    [
+        ({"tax_bp": 1_900}, {"tax_bp": 1_900, "tax_included": True}),  # a file that gives only the rate
+        ({"tax_bp": 1_900, "tax_included": False}, {"tax_bp": 1_900, "tax_included": False}),
+        ({"tax_included": False}, {"tax_included": False}),  # a shop that gives no rate
+        ({}, {}),
+    ],
+)
+async def test_editing_the_title_preserves_tax_fields(
+    node: RunningNode, member: AdminSession, tax_fields: dict[str, Any], expected: dict[str, Any]
+) -> None:
+    await node.publish(listing_record("h", "Hammer", price_minor=100, currency="EUR", **tax_fields))
+    form = parse_page(await member.get("/own/stock/article?sku=h"))
+    (ticked,) = (
+        "checked" in field for tag, field in form.tags if tag == "input" and field.get("name") == "tax_included"
+    )
+    checkbox = {"tax_included": "1"} if ticked else {}
+    filled = {"sku": "h", "title": "Claw hammer", "price": "1", "currency": "EUR", **checkbox}
+    filled |= {"tax": "19"} if "tax_bp" in tax_fields else {}
+    assert (await member.post_form("/own/stock/article", **filled)).status == 303
+    stored = (await node.perform(inventory_operations.show_listing, sku="h"))["listing"]
+    assert {name: value for name, value in stored.items() if name.startswith("tax")} == expected
+
+
+async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, member: AdminSession) -> None:
+    shipping_method = {"name": "Cargo bike", "fee": "4.50", "free_from": "40", "within_km": "7,5", "days_most": "2"}
+    invalid = parse_page(await member.post_form("/own/delivery", **shipping_method | {"fee": ""}), 400)
+    assert "Say what it costs" in invalid.text
+    assert "Cargo bike" in invalid.attribute_values("input", "value")
+    assert (
+        "in kilometres"
+        in parse_page(await member.post_form("/own/delivery", **shipping_method | {"within_km": "0"}), 400).text
+    )
+    assert (
+        "whole numbers"
+        in parse_page(await member.post_form("/own/delivery", **shipping_method | {"days_most": "soon"}), 400).text
+    )
+    assert (await member.post_form("/own/delivery", **shipping_method)).status == 303
+    assert {"4.50", "40.00", "7.5"} <= set(
+        parse_page(await member.get("/own/delivery?name=Cargo+bike")).attribute_values("input", "value")
+    )
+
+    hours = {"name": "Anna's Tools", "opening_hours": "Mon-Fri 8-18, Sa 8-12"}
+    assert (await member.post_form("/own/profile", **hours)).status == 303
+    assert (
+        "like this: Mo-Fr"
+        in parse_page(await member.post_form("/own/profile", **hours | {"opening_hours": "ask"}), 400).text
+    )
+    rendered = parse_page(await node.get(f"/members/{node.node.context.member_id.hex()}")).text
+    assert "Mo-Fr 08:00-18:00 Sa 08:00-12:00" in rendered
+    assert "€4.50, free from €40.00" in rendered
+    assert "up to 7.5 km away, 2 days" in rendered
+
+    assert (await member.post_form("/own/delivery/remove", name="Cargo bike")).status == 303
+    assert "So far buyers must come to you" in parse_page(await member.get("/own/delivery")).text
+
+
+async def test_unmatched_list_item_can_become_a_request(node: RunningNode, member: AdminSession) -> None:
+    fields = {"text": "3 blue wombats"}
+    page = parse_page(await node.request("POST", "/list", data=fields, headers={"Cookie": member.cookie}))
+    assert "Look for 3 blue wombats" in page.text
+    assert "Look for" not in parse_page(await node.request("POST", "/list", data=fields)).text, "a guest asks a member"
+    assert (await member.post_form("/own/wanted", what="3 blue wombats")).headers["Location"] == "/wanted?done=told"
+    rendered = parse_page(await node.get("/wanted")).text
+    assert "3 pieces blue wombats" in rendered
+    assert "Remove" not in rendered
+    member_page = parse_page(await member.get("/wanted"))
+    key = next(
+        str(field["value"])
+        for tag, field in member_page.tags
+        if tag == "input" and field.get("type") == "hidden" and field["name"] == "what"
+    )
+    assert (await member.post_form("/own/wanted/remove", what=key)).status == 303
+    assert "Nobody is looking for anything now" in parse_page(await node.get("/wanted")).text
+
+
+@pytest.fixture
+async def node_with_supplier(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    """A node that has another member's flour, because members are not offered their own products."""
+    local_coop = LocalCoop(tmp_path / "with a mill")
+    _, mill = local_coop.create("Anna's Tools", "Mill")
+    mill.publish_records([listing_record("r", "Rye flour, 1 kg"), listing_record("w", "Wheat flour, 1 kg")])
+    local_coop.sync()
+    async with running_node(local_coop.shops[0]) as server:
+        yield server
+    local_coop.close()
+
+
+async def test_member_saves_lists_and_selections(node_with_supplier: RunningNode) -> None:
+    node = node_with_supplier
+    member = await log_in_admin(node)
+    page = parse_page(await member.post_form("/list", text="flour"))
+    numbers = {str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "take0"}
+    encoded_list = next(
+        str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "list"
+    )
+    first = min(numbers)
+    selection = {"shown0": " ".join(numbers), "ticked0": " ".join(numbers), "take0": first}
+    await member.post_form("/list", list=encoded_list, **selection)
+
+    again = parse_page(await member.post_form("/list", text="salt\nFLOUR"))
+    ticked = [
+        field["value"]
+        for tag, field in again.tags
+        if tag == "input" and field.get("name") == "take1" and "checked" in field
+    ]
+    assert ticked == [first], "what was chosen once holds for every list"
+    guest = parse_page(await node.request("POST", "/list", data={"text": "flour", "form": member.form}))
+    assert len([field for tag, field in guest.tags if tag == "input" and "checked" in field]) == 2, (
+        "and for nobody else"
+    )
+
+    assert (await member.post_form("/own/lists", list=encoded_list, name="Saturday")).status == 303
+    shown_lists = parse_page(await member.get("/own/lists"))
+    assert "Saturday" in shown_lists.text
+    assert encoded_list in shown_lists.attribute_values("input", "value")
+    assert (await node.get("/own/lists")).status == 303
+    assert (await member.post_form("/own/lists/remove", name="Saturday")).status == 303
+    assert "You keep no list yet" in parse_page(await member.get("/own/lists")).text
+
+
+def upload_form(member: AdminSession, content: bytes, **fields: str) -> aiohttp.FormData:
+    form = aiohttp.FormData({"form": member.form, **fields})
+    form.add_field("file", content, filename="../../stock.csv", content_type="text/csv")
+    return form
+
+
+async def test_import_reports_results(node: RunningNode, member: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
+    headers = {"Cookie": member.cookie, "Origin": node.url}
+    rows = b"sku,title,price\n" + b"".join(b"n%d,Nail %d,0.10\n" % (index, index) for index in range(20_000))
+    assert len(rows) > 400_000  # exceeds the normal form size limit
+    bad = rows + b"x,,1\n"
+
+    async def send(form: aiohttp.FormData) -> HttpResponse:
+        return await node.request("POST", "/own/stock/import", data=form, headers=headers)
+
+    report = parse_page(await send(upload_form(member, bad))).text
+    assert "1 bad row: nothing was changed" in report
+    assert "row 20002: has no title" in report
+    assert (await node.perform(inventory_operations.list_listings))["total"] == 0
+    assert "20,000 articles imported" in parse_page(await send(upload_form(member, bad, keep_going="1"))).text
+    assert (await node.perform(inventory_operations.list_listings))["total"] == 20_000
+    twice = await asyncio.gather(*(send(upload_form(member, rows[: rows.index(b"n900,")])) for _ in range(2)))
+    assert all("articles imported" in parse_page(response).text for response in twice), "a button may be pressed twice"
+    assert "is a PDF document" in parse_page(await send(upload_form(member, b"%PDF-1.7")), 400).text
+    assert (await send(upload_form(AdminSession(node, member.token, "0" * 64), rows))).status == 403
+    assert (await node.request("POST", "/own/stock/import", data={"form": member.form}, headers=headers)).status == 400
+    monkeypatch.setattr(inventory_import, "_UPLOAD_TIMEOUT_S", 0)
+    monkeypatch.setattr(inventory_import, "_receive_upload", lambda *_: asyncio.Event().wait())
+    assert "Choose the file again" in parse_page(await send(upload_form(member, b"x")), 400).text, "it never arrives"
+
+
+async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, member: AdminSession) -> None:
+    async def send(path: str, data: Any) -> HttpResponse:
+        headers = {"Cookie": member.cookie, "Origin": node.url}
+        return await node.request("POST", f"/own/stock/import{path}", data=data, headers=headers)
+
+    mapping_response = await send("", upload_form(member, b"Nr;Warenbezeichnung;Bem\n1;Brot;frisch\n2;Salz;grob\n"))
+    assert "These are your columns: right?" in parse_page(mapping_response).text
+    assert "by a word in its name" in parse_page(mapping_response).text
+    assert (await node.perform(inventory_operations.list_listings))["total"] == 0
+
+    name = re.findall(r'name="file" value="([^"]+)"', mapping_response.text)[0]
+    form = {"form": member.form, "file": name, "column-0": "sku", "column-1": "", "column-2": ""}
+    assert "One column must be the name of the article" in parse_page(await send("/go-on", form), 400).text
+    rendered = parse_page(await send("/go-on", form | {"column-1": "title", "look": "1"})).text
+    assert "2 new articles" in rendered
+    assert (await node.perform(inventory_operations.list_listings))["total"] == 0
+    assert "2 articles imported" in parse_page(await send("/go-on", form | {"column-1": "title"})).text
+    assert (await node.perform(inventory_operations.list_listings))["total"] == 2
+    assert "Choose the file again" in parse_page(await send("/go-on", form), 400).text
+
+    # The mapping is remembered for the next file with these columns.
+    again = upload_form(member, b"Nr;Warenbezeichnung;Bem\n2;Meersalz;\n", look="1")
+    rendered = parse_page(await send("", again)).text
+    assert "1 changed · 0 the same · 1 not in the file" in rendered.replace("\n", " ")
+
+
+async def test_known_formats_need_no_column_mapping(node: RunningNode, member: AdminSession) -> None:
+    headers = {"Cookie": member.cookie, "Origin": node.url}
+    for name, product_count in (("woocommerce-german.csv", 2), ("bmecat-2005.xml", 1)):
+        content = (Path(__file__).parents[4] / "examples" / "formats" / name).read_bytes()
+        form = upload_form(member, content, look="1")
+        rendered = parse_page(await node.request("POST", "/own/stock/import", data=form, headers=headers)).text
+        assert f"{product_count} new article" in rendered
+        assert "These are your columns" not in rendered
+
+
+async def test_inventory_export(node: RunningNode, member: AdminSession) -> None:
+    assert "Download your stock" not in parse_page(await member.get("/own/stock")).text
+    await node.publish(
+        listing_record("h", "Hammer", price_minor=500, currency="EUR"), stock_record("h", said_ms=1, available=True)
+    )
+    assert "Download your stock" in parse_page(await member.get("/own/stock")).text
+    response = await member.get("/own/stock/export?format=google")
+    assert response.headers["Content-Disposition"] == 'attachment; filename="stock.xml"'
+    assert "/listing/" in response.text
+    assert "h,Hammer,5.00,EUR" in (await member.get("/own/stock/export")).text
+    assert (await member.get("/own/stock/export?format=pdf")).status == 400
+    assert (await node.get("/own/stock/export")).status == 303
+
+
+PROPOSAL_FORMS = {
+    "question": ({}, ""),
+    "options": ({"options": "Tree\nBridge\n", "method": "ranked"}, ""),
+    "number": ({"name": "fee_bp"}, "sets the fee on members' sales to the median"),
+    "set": ({"name": "seconders", "value": "2"}, "to 2"),
+    "spend": ({"amount": "500", "currency": "eur", "to": "Valley Garage"}, "spends 500.00 EUR"),
+    "elect": ({"office": "board", "candidates": "{me}", "term": "1y", "method": "ranked"}, "board"),
+    "criterion": ({"criterion": "Local!", "asked": "Is it grown here?"}, "Is it grown here?"),
+    "rule": ({"decision": "spending", "window": "14d", "quorum": "50"}, "14 days"),
+}
+"""For each proposal kind: the form fields, and text expected on the vote page."""
+
+
+@pytest.mark.parametrize("kind", PROPOSAL_FORMS)
+async def test_every_proposal_kind_has_a_form(node: RunningNode, member: AdminSession, kind: str) -> None:
+    fields, expected = PROPOSAL_FORMS[kind]
+    form = parse_page(await member.get(f"/own/propose?kind={kind}"))
+    assert set(fields) <= {
+        name for tag in ("input", "select", "textarea") for name in form.attribute_values(tag, "name")
+    }
+    me = node.node.context.member_id.hex()
+    sent = {name: text.replace("{me}", me) for name, text in fields.items()}
+    response = await member.post_form("/own/propose", kind=kind, title="What now?", review="1y", **sent)
+    assert response.status == 303, parse_page(response, 400).text
+    rendered = parse_page(await member.get(response.headers["Location"])).text
+    assert "What now?" in rendered
+    assert expected in rendered
+    assert "To be looked at again on" in rendered
+
+
+async def test_invalid_proposal_shows_error_and_keeps_input(node: RunningNode, member: AdminSession) -> None:
+    spend = {"kind": "spend", "title": "A van", "amount": "much", "currency": "EUR", "to": "Garage"}
+    response = parse_page(await member.post_form("/own/propose", **spend), 400)
+    assert "Write the amount as a number" in response.text
+    assert {"A van", "much", "Garage"} <= set(response.attribute_values("input", "value"))
+    rule = {"kind": "rule", "title": "Quick", "decision": "ordinary"}
+    assert "at least one thing" in parse_page(await member.post_form("/own/propose", **rule), 400).text
+    assert "not a length of time" in parse_page(await member.post_form("/own/propose", **rule, notice="soon"), 400).text
+    offered = parse_page(await member.get("/own/propose?kind=appeal")).text
+    assert "Why I should stay" not in offered, "nobody wants to expel this member"
+    assert "Admit a business" not in offered, "nobody has applied"
+
+
+async def test_member_votes_and_comments(node: RunningNode, member: AdminSession) -> None:
+    proposed = await member.post_form("/own/propose", title="A van?", text="For all.", kind="yes_no")
+    path = proposed.headers["Location"].partition("?")[0]
+    await wait_until_poll_opens(node, path)
+    rendered = parse_page(await member.get(path))
+    assert "Your ballot is missing." in rendered.text
+    assert "coopnode vote cast" not in rendered.text
+    assert "coopnode vote cast" in parse_page(await node.get(path)).text  # for a guest
+    admin_path = f"/own{path}"
+    assert (await member.post_form(f"{admin_path}/ballot", choice="yes", why="We need one")).status == 303
+    assert (await member.post_form(f"{admin_path}/comment", text="Which colour?")).status == 303
+    after = parse_page(await member.get(f"{path}?done=voted")).text
+    assert "Your ballot is on its way." in after
+    assert "Your ballot is here, not counted yet" in after
+    assert "We need one" in after
+    assert "Which colour?" in after
+    assert "waits for your ballot" not in parse_page(await member.get("/own")).text
+    assert "Nobody" not in parse_page(await member.get("/own/propose")).text
+    assert (await member.post_form("/own/propose", title="", kind="yes_no")).status == 400
+
+
+BALLOTS = {
+    "approval": ({"choice": "2"}, [2]),
+    "ranked": ({"choice0": "2", "choice2": "1"}, [2, 0]),
+    "score": ({"choice0": "5", "choice1": "", "choice2": "3"}, [5, 0, 3]),
+    "number": ({"choice": "0,4", "unit": "%"}, 40),
+}
+
+
+@pytest.mark.parametrize("method", BALLOTS)
+async def test_every_ballot_type_has_a_form(node: RunningNode, member: AdminSession, method: str) -> None:
+    fields, expected = BALLOTS[method]
+    arguments: dict[str, Any] = {"options": ["red", "green", "blue"]}
+    if method == "number":
+        arguments = {"effect": {"what": "number", "name": "fee_bp"}}
+    poll = await node.perform(
+        governance_operations.create_proposal, title="?", method=method, window_ms=3_600_000, **arguments
+    )
+    path = f"/votes/{poll['id']}"
+    await wait_until_poll_opens(node, path)
+    assert (await member.post_form(f"/own{path}/ballot", **fields)).status == 303
+    assert (await node.perform(governance_operations.show_proposal, proposal=poll["id"]))["mine"]["choice"] == expected
+    assert "Change my ballot" in parse_page(await member.get(path)).text
+
+
+async def test_dashboard_health_and_profile_pages(node: RunningNode, member: AdminSession) -> None:
+    assert "Anna's Tools" in parse_page(await member.get("/own")).text
+    assert "You are the only member" in parse_page(await member.get("/own/health")).text
+    fields = {"name": "Anna's Tools", "text": "Since 1950.", "place": "47.05, 8.3059", "languages": "de, fr"}
+    saved = await member.post_form("/own/profile", **fields)
+    assert saved.status == 303
+    assert "Since 1950." in parse_page(await member.get(saved.headers["Location"])).text
+    assert "47.05000, 8.30590" in parse_page(await member.get("/own/profile")).attribute_values("input", "value")
+    assert (
+        "Write the place as two numbers"
+        in parse_page(await member.post_form("/own/profile", **fields | {"place": "x"}), 400).text
+    )
+
+
+async def wait_until_poll_opens(node: RunningNode, path: str) -> None:
+    poll = bytes.fromhex(path.rpartition("/")[2])
+    await wait_until(lambda: poll in node.node.context.require_membership().roster.polls)
+    poll_state = node.node.context.require_membership().roster.polls[poll]
+    await wait_until(lambda: node.node.context.env.now_ms() >= poll_state.opens_at_ms)
+
+
+async def test_product_image_upload_and_removal(node: RunningNode, member: AdminSession) -> None:
+    await node.publish(
+        listing_record("h", "Hammer", price_minor=500, currency="EUR"), stock_record("h", said_ms=1, available=True)
+    )
+    png = BytesIO()
+    Image.new("RGB", (300, 200), "teal").save(png, "PNG")
+    headers = {"Origin": node.url, "Cookie": member.cookie}
+
+    async def send(data: bytes, token: str = member.form) -> HttpResponse:
+        form = aiohttp.FormData({"form": token, "sku": "h"})
+        form.add_field("file", data, filename="hammer.png")
+        return await node.request("POST", "/own/stock/picture", data=form(), headers=headers)
+
+    assert (await send(png.getvalue(), "0" * 64)).status == 403
+    assert "not a picture that can be read" in parse_page(await send(b"hammer"), 400).text
+    assert (await send(png.getvalue())).status == 303
+    await node.wait_for_index()
+    (address,) = {
+        src
+        for src in parse_page(await node.get("/?q=hammer")).attribute_values("img", "src")
+        if src.startswith("/picture/")
+    }
+    async with node.client.get(node.url + address) as response:
+        assert (response.status, response.content_type) == (200, "image/webp")
+        assert "immutable" in response.headers["Cache-Control"]
+    price_minor = (await node.json(f"/api/v1/listings/{node.node.context.member_id.hex()}/h"))["price"]["minor"]
+    assert price_minor == 500, "all else stays"
+    assert (await member.post_form("/own/stock/picture/remove", sku="h")).status == 303
+    assert "/picture/" not in (await node.get("/?q=hammer")).text
+
+
+async def test_member_creates_a_storefront(node: RunningNode, member: AdminSession) -> None:
+    await node.publish(
+        listing_record("h", "Hammer", price_minor=500, currency="EUR", category=["Tools"]),
+        listing_record("s", "Soap", price_minor=300, currency="EUR", category=["Household"]),
+    )
+    opened = await member.post_form("/own/storefront", front_name="Anna's Corner", front_text="Since 1950.")
+    path = opened.headers["Location"]
+    assert path == "/shop/anna-s-corner"
+    await node.wait_for_index()
+    page = parse_page(await node.get(path))
+    assert "Since 1950." in page.text
+    assert "Hammer" in page.text
+    assert "/votes" not in page.attribute_values("a", "href"), "the co-op's frame is not around it"
+    assert "Soap" not in parse_page(await node.get(f"{path}?category=Tools")).text
+    assert "1 article for “soap”" in parse_page(await node.get(f"{path}?q=soap")).text
+    assert "letters or digits" in parse_page(await member.post_form("/own/storefront", front_name="!"), 400).text
+    assert (await member.post_form("/own/storefront/remove", front_key="anna-s-corner")).status == 303
+    assert "no such shop" in parse_page(await node.get(path), 404).text

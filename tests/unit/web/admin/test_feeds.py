@@ -1,0 +1,89 @@
+"""Feed management in the admin pages."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory.feeds import operations as feed_operations
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+from tests.unit.web.shop.test_catalog import parse_page
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    local_coop = LocalCoop(tmp_path)
+    local_coop.create("Anna's Tools")
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
+    async with running_node(coop.shops[0]) as node:
+        yield await log_in_admin(node)
+
+
+def write_csv(path: Path, count: int) -> None:
+    path.write_text("sku,title,price\n" + "".join(f"a{index},Nail {index},0.10\n" for index in range(count)), "utf-8")
+
+
+async def count_listings(node: RunningNode) -> int:
+    total: int = (await node.perform(inventory_operations.list_listings))["total"]
+    return total
+
+
+async def reload_until_shown(member: AdminSession, path: str, text: str) -> str:
+    """Reload a page until it contains *text*, and return its full text."""
+    async with asyncio.timeout(20):
+        while text not in (page_text := parse_page(await member.get(path)).text):  # noqa: ASYNC110 - (there is no event to wait for)
+            await asyncio.sleep(0.02)
+    return page_text
+
+
+async def test_feed_is_added_run_reviewed_and_removed(member: AdminSession, tmp_path: Path) -> None:
+    node, file = member.node, tmp_path / "stock.csv"
+    assert (await node.get("/own/feeds")).status == 303
+    invalid = parse_page(await member.post_form("/own/feeds", name="My till", address="https://shop.example"), 400)
+    assert "cannot be the name of a feed" in invalid.text
+    assert "https://shop.example" in invalid.attribute_values("input", "value")  # the input is preserved
+    assert (
+        "Files are added on the machine"
+        in parse_page(await member.post_form("/own/feeds", name="till", address=str(file)), 400).text
+    )
+    response = await member.post_form(
+        "/own/feeds", name="near", address="http://127.0.0.1:9", missing="keep", secret="a:b c"
+    )
+    assert response.headers["Location"] == "/own/feeds/near?done=reading"
+    assert "a:b c" not in await reload_until_shown(member, "/own/feeds/near", "leads into the network of your node")
+
+    write_csv(file, 10)
+    await node.perform(feed_operations.add_feed, name="till", address=str(file))
+    await member.post_form("/own/feeds/till", do="run")
+    page_text = await reload_until_shown(member, "/own/feeds/till", "in step")
+    assert "10 new, 0 changed, 0 gone" in page_text
+    assert await count_listings(node) == 10
+
+    write_csv(file, 2)
+    preview = parse_page(await member.post_form("/own/feeds/till", do="try")).text
+    assert "8 of 10 articles are missing at once." in preview
+    assert await count_listings(node) == 10
+    await member.post_form("/own/feeds/till", do="run")
+    await reload_until_shown(member, "/own/feeds", "asks you")
+    assert "8 of 10 articles are missing at once." in parse_page(await member.get("/own/health")).text
+    await member.post_form("/own/feeds/till", do="accept")
+    await reload_until_shown(member, "/own/feeds/till", "0 new, 0 changed, 8 gone")
+    assert await count_listings(node) == 2
+
+    assert (await member.post_form("/own/feeds/till", do="pause")).status == 303
+    assert "rests" in parse_page(await member.get("/own/feeds")).text
+    assert (await member.post_form("/own/feeds/till", do="go")).status == 303
+    assert (await member.post_form("/own/feeds/till", do="burn")).status == 400
+    assert (await member.post_form("/own/feeds/till", do="remove")).headers["Location"] == "/own/feeds?done=forgotten"
+    assert (await member.get("/own/feeds/till")).status == 404
+    assert await count_listings(node) == 2

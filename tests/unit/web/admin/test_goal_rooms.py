@@ -1,0 +1,456 @@
+"""Goal room pages for members and for guests."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.goal_rooms import guests, testimonial_operations
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.web.rendering import goal_room_forms
+from coopnode.web.services import checkout
+from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
+from tests.unit.goal_rooms.test_orders import place_order, set_up_seller
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.api.test_governance import serve_member
+from tests.unit.web.guest_browser import GuestBrowser, member_ids
+from tests.unit.web.harness import RunningNode
+from tests.unit.web.shop.test_catalog import parse_page
+
+ROOMS = "/own/rooms"
+
+
+@pytest.fixture
+def room_coop(tmp_path: Path) -> Iterator[RoomEnvironment]:
+    scenario = create_environment(tmp_path, "bakery", "solar")
+    yield scenario
+    scenario.net.close()
+
+
+@pytest.fixture
+def room(room_coop: RoomEnvironment) -> str:
+    """The bakery's room; solar has not approved the goal yet."""
+    return room_coop.open_room("bakery", "solar", goal=GOAL)
+
+
+@pytest.fixture
+async def node(room_coop: RoomEnvironment, room: str) -> AsyncIterator[RunningNode]:
+    async with serve_member(room_coop.net, "bakery") as server:
+        yield server
+
+
+@pytest.fixture
+async def bakery(node: RunningNode) -> AdminSession:
+    return await log_in_admin(node)
+
+
+async def submit_action(member: AdminSession, room: str, act: str, **fields: str) -> None:
+    response = await member.post_form(f"{ROOMS}/{room}", act=act, **fields)
+    assert response.status == 303, parse_page(response, response.status).text
+
+
+async def room_detail(node: RunningNode, room: str, seat: int = 0) -> Any:
+    return await node.perform(room_operations.show_room, room=room, seat=seat)
+
+
+async def test_every_action_has_a_form(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
+    room_coop.perform("solar", room, "agree")
+    await submit_action(bakery, room, "scenario", name="Panels", table="price = 8 | 10 | 13\r\nsaving = price * 12")
+    await submit_action(bakery, room, "choose", key="Panels", why="soonest")
+    await submit_action(
+        bakery, room, "task", title="Mount them", who="solar", due="2027-03-01", milestone="1", needs="25 panels"
+    )
+    await submit_action(bakery, room, "promise", text="Ready before Easter", who="bakery")
+    await submit_action(bakery, room, "take", key="Ready")
+    await submit_action(bakery, room, "reading", value="4100", on="2027-02-01")
+    await submit_action(bakery, room, "issue", text="One panel is broken", who="solar")
+    await submit_action(bakery, room, "hours", hours="1.5", text="planning")
+    await submit_action(bakery, room, "say", text="It goes well.")
+    page = parse_page(await bakery.get(f"{ROOMS}/{room}"))
+    for expected in (
+        *("5,200", "4,100", "Signed by bakery, solar", "saving 120 96 … 156", "Mount them", "taken on"),
+        *("One panel is broken", "1.5 hours together", "It goes well.", "measured once"),
+    ):
+        assert expected in page.text, expected
+    assert "Take it back" in page.text
+    await submit_action(bakery, room, "drop", key=(await room_detail(bakery.node, room))["hours"][0]["key"])
+    assert "1.5 hours together" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    await submit_action(bakery, room, "close", result="partly", why="winter was long")
+    assert "The goal is partly reached" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    await submit_action(bakery, room, "next", title="The other half")
+    assert (await room_detail(bakery.node, room))["title"] == "The other half"
+
+
+async def test_invalid_form_shows_error_and_keeps_input(room: str, bakery: AdminSession) -> None:
+    note = "a long thought"
+    page = parse_page(
+        await bakery.post_form(f"{ROOMS}/{room}", act="scenario", name="Heat", table="no line", text=note), 400
+    )
+    assert "is no line of a table" in page.text
+    assert note in page.text
+    assert "There is no room" in parse_page(await bakery.get(f"{ROOMS}/ffff"), 404).text
+
+
+async def test_new_room_has_invitees_and_metrics(node: RunningNode, bakery: AdminSession) -> None:
+    solar = (await member_ids(node))["solar"]
+    fields = {"goal": "Warm water", "name0": "Gas", "from0": "9", "to0": "3", "by0": "2027-12-31", "ask": solar}
+    response = await bakery.post_form(ROOMS, **fields)
+    detail = await room_detail(node, response.headers["Location"].rpartition("/")[2])
+    assert (detail["title"], [entry["name"] for entry in detail["people"]]) == ("Warm water", ["bakery", "solar"])
+    assert detail["proposals"][0]["measures"][0]["to"] == "3"
+    text = parse_page(await bakery.get(ROOMS)).text
+    assert "Warm water" in text
+    assert "Say in a few words" in parse_page(await bakery.post_form(ROOMS), 400).text
+
+
+async def test_dashboard_shows_unread_messages_until_viewed(
+    room_coop: RoomEnvironment, room: str, bakery: AdminSession
+) -> None:
+    room_coop.perform("solar", room, "say", {"text": "Hello"})
+    assert "new messages" in parse_page(await bakery.get("/own")).text
+    await bakery.get(f"{ROOMS}/{room}")
+    assert "new messages" not in parse_page(await bakery.get("/own")).text
+
+
+async def test_goal_change_shows_only_the_differences(
+    room_coop: RoomEnvironment, room: str, bakery: AdminSession
+) -> None:
+    room_coop.perform("solar", room, "agree")
+    room_coop.perform("solar", room, "propose", {**GOAL, "budget": "9000 EUR", "measures": ["Gas: 9 -> 3"]})
+    text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    changes = text[text.index("What waits for you") : text.index("Goal and measures")]
+    for expected in ("€9,000", "Gas", "No longer measured: Energy", "All else stays"):
+        assert expected in changes
+    assert "The oven" not in changes
+    await submit_action(bakery, room, "decline", why="Gas is gone")
+    assert "bakery has said no" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+
+
+async def test_hostile_content_does_not_break_the_page(
+    room_coop: RoomEnvironment, room: str, bakery: AdminSession
+) -> None:
+    extreme_table = 'much = 10 ^ 99 * 10 ^ 99 * 10 ^ 99 * 10 ^ 10\nless = 0 - much\nnone = 1 / 0\n"><b>x = 1'
+    for name in ("Much", "<i>Less</i>"):
+        room_coop.perform(
+            "solar",
+            room,
+            "scenario",
+            {"name": name, "table": extreme_table.replace("0 - much", f"0 - much * {len(name)}")},
+        )
+    room_coop.perform("solar", room, "offer", {"text": "<script>", "goods": "a/b?c\nd"})
+    room_coop.perform("solar", room, "propose", {"goal": "=", "measures": ["a: 1 -> 1 by 9999-12-31", "b: 0"]})
+    room_coop.perform("bakery", room, "agree")
+    for name in ("a", "b"):
+        room_coop.perform("solar", room, "reading", {"measure": name, "value": "-999999999999999", "on": "1970-01-02"})
+    response = await bakery.get(f"{ROOMS}/{room}")
+    assert "It divides by zero." in parse_page(response).text
+    for bad in ("<b>x", "<i>Less", "<script>"):
+        assert bad not in response.text
+
+
+async def test_large_room_page_is_truncated(
+    room_coop: RoomEnvironment, room: str, bakery: AdminSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(goal_room_forms, "MAX_ITEMS_SHOWN", 2)
+    room_coop.perform("solar", room, "task", {"title": "Mount the panels", "who": "bakery"})
+    for number in range(4):
+        room_coop.net.clock.tick(1)
+        room_coop.perform("solar", room, "task", {"title": f"Junk {number}"})
+    text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "3 more things of this room are only in its file" in text
+    assert [title in text for title in ("Mount the panels", "Junk 0", "Junk 2", "Junk 3")] == [True, False, False, True]
+
+
+async def test_guest_link_grants_access_and_can_be_reset(room: str, bakery: AdminSession) -> None:
+    node, invite = bakery.node, f"{ROOMS}/{room}/invite"
+    location = (await bakery.post_form(invite, guest="Gil", role="expert")).headers["Location"]
+    link = re.search(r"/room/[\w-]{28}", parse_page(await bakery.get(location)).text)
+    assert link
+    assert "called so already" in parse_page(await bakery.post_form(invite, guest="gil", role="expert"), 400).text
+    gil = GuestBrowser(node)
+    response = await gil.get(link[0])
+    assert (response.headers["Cache-Control"], response.headers["X-Robots-Tag"]) == ("no-store", "noindex")
+    assert "Halve the energy bill" in parse_page(response).text
+    assert (await gil.post(link[0], {"act": "say", "text": "Here I am"})).headers["Location"] == f"{link[0]}#talk"
+    assert (await room_detail(node, room))["talk"][0]["who"] == "Gil"
+    assert (
+        "only the buyer"
+        in parse_page(await gil.post(link[0], {"act": "close", "result": "reached", "why": "!"}), 400).text
+    )
+    assert (await gil.post(link[0], {"act": "say", "text": "!"}, Origin="http://other.test")).status == 403
+    assert "The private link for" not in parse_page(await gil.get(f"{link[0]}?link=1")).text, "he has it"
+    location = (await bakery.post_form(f"{ROOMS}/{room}/link", guest="Gil")).headers["Location"]
+    again = re.search(r"/room/[\w-]{28}", parse_page(await bakery.get(location)).text)
+    assert again
+    assert ((await gil.get(link[0])).status, (await gil.get(again[0])).status) == (404, 200)
+
+
+async def test_room_can_be_deleted_after_closing(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
+    assert "Leave the room first" in parse_page(await bakery.post_form(f"{ROOMS}/{room}/forget"), 400).text
+    await submit_action(bakery, room, "close", result="reached", why="it is")
+    assert (await bakery.post_form(f"{ROOMS}/{room}/forget")).headers["Location"] == f"{ROOMS}?done=gone"
+    assert (await bakery.get(f"{ROOMS}/{room}")).status == 404
+
+
+async def test_guest_opens_a_goal_room(node: RunningNode, bakery: AdminSession) -> None:
+    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    page = await guest.page("/goal")
+    assert "the node of bakery acts for you" in page.text
+    fields = {"problem": "My shop is cold", "goal": "20 degrees in winter", "name": "Gil", "ask": solar}
+    assert "at least one member" in parse_page(await guest.post("/goal", fields | {"ask": ""}), 400).text
+    room_path = (await guest.post("/goal", fields)).headers["Location"]
+    text = (await guest.page(room_path)).text
+    for expected in ("20 degrees in winter", "My shop is cold", "Keep this address", "Still to sign: solar"):
+        assert expected in text
+    response = await guest.post(f"{room_path}/invite", {"guest": "Cousin", "role": "partner", "email": "a@b.test"})
+    assert "The private link for Cousin" in (await guest.page(response.headers["Location"])).text
+    assert "The private link for" not in (await guest.page(f"{room_path}?link=1")).text
+    assert (await bakery.get("/goal")).headers["Location"] == ROOMS
+
+
+async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: AdminSession) -> None:
+    """The node's operator is not a participant in that room."""
+    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "ask": solar})).headers["Location"]
+    page = await guest.get(room_path)
+    assert "Your way back to this page" in parse_page(page).text
+    assert "<svg" in page.text
+    assert "no e-mail address" in parse_page(await guest.post(room_path, {"act": "email", "email": "gil"}), 400).text
+    assert (await guest.post(room_path, {"act": "email", "email": "gil@a.test"})).headers[
+        "Location"
+    ] == f"{room_path}#keep"
+    assert "e-mails to gil@a.test" in (await guest.page(room_path)).text
+    assert "Guests of your node" in parse_page(await bakery.get(ROOMS)).text
+    (entry,) = (await node.perform(guests.list_guests))["guests"]
+    response = await bakery.post_form(f"{ROOMS}/{entry['room']}/link", **{"from": "list", "guest": "Gil"})
+    text = parse_page(await bakery.get(response.headers["Location"])).text
+    again = re.search(r"/room/[\w-]{28}", text)
+    assert again
+    assert ((await guest.get(room_path)).status, (await guest.get(again[0])).status) == (404, 200)
+    assert (
+        "has no guest"
+        in parse_page(await bakery.post_form(f"{ROOMS}/{entry['room']}/link", **{"from": "list"}), 400).text
+    )
+
+
+async def test_task_dependencies_survive_edits_in_a_long_plan(room: str, bakery: AdminSession) -> None:
+    for number in range(22):
+        await submit_action(bakery, room, "task", title=f"Step {number:02}")
+    last = [entry["key"] for entry in (await room_detail(bakery.node, room))["tasks"]][-1]
+    await submit_action(bakery, room, "task", key=last, after="\nStep 00\nStep 01")
+    page = (await bakery.get(f"{ROOMS}/{room}")).text
+    assert page.count('name="after" value="') < 100, "not each task under each other"
+    form = page[page.index(f'id="task{last}"') :]
+    previous = re.search(r'name="was-after" value="([^"]*)"', form)
+    assert previous
+    assert len(previous[1].split()) == 2
+    await submit_action(
+        bakery, room, "task", key=last, title="The end", **{"was-after": previous[1], "after": f"\n{previous[1]}\n"}
+    )
+    await submit_action(
+        bakery, room, "task", key=last, **{"was-after": previous[1], "after": f"\n{previous[1]}\nStep 02"}
+    )
+    task = (await room_detail(bakery.node, room))["tasks"][-1]
+    assert (task["title"], [entry["title"] for entry in task["after"]]) == (
+        "The end",
+        ["Step 00", "Step 01", "Step 02"],
+    )
+
+
+async def test_guest_actions_are_rate_limited(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "ask": solar})).headers["Location"]
+    fields = {"act": "say", "text": "Again!"}
+    frozen_env = replace(node.node.context.env, monotonic_ms=lambda: 0)
+    monkeypatch.setattr(node.node.context, "env", frozen_env)
+    assert {(await guest.post(room_path, fields)).status for _ in range(checkout.MAX_ROOM_ACTIONS_PER_MINUTE)} == {303}
+    page = await guest.post(room_path, fields)
+    assert "Wait a minute" in parse_page(page, 429).text
+    assert page.text.count("Again!") > checkout.MAX_ROOM_ACTIONS_PER_MINUTE, "it still stands in its form"
+
+
+async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None:
+    guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
+    fields = {"goal": "Warm", "name": "Gil", "ask": solar}
+    core = node.node.context
+    core.config = replace(core.config, guests_an_hour=1)
+    assert (await guest.post("/goal", fields)).status == 303
+    assert "Come back later" in parse_page(await guest.post("/goal", fields), 429).text
+    core.config = replace(core.config, guests_an_hour=0)
+    assert "takes no requests of guests" in (await guest.page("/goal")).text
+    assert (await guest.post("/goal", fields)).status == 404
+
+
+async def test_conflicting_edit_is_shown_and_resolved(room_coop: RoomEnvironment, room: str) -> None:
+    room_coop.perform("bakery", room, "task", {"title": "Roof"})
+    (task,) = room_coop.view_room("bakery", room)["tasks"]
+    room_coop.net.run_operation(
+        "bakery",
+        room_operations.perform_room_action,
+        room=room,
+        act="task",
+        said={"key": task["key"], "title": "Flat roof"},
+    )
+    room_coop.perform("solar", room, "task", {"key": task["key"], "title": "Steep roof"})
+    (task,) = room_coop.view_room("bakery", room)["tasks"]
+    (other,) = task["beside"]
+    async with serve_member(room_coop.net, "bakery") as node:
+        member = await log_in_admin(node)
+        assert f"{other['who']} wrote something else" in parse_page(await member.get(f"{ROOMS}/{room}")).text
+        fields = {"key": task["key"], "field": "title", "whose": other["who"]}
+        await submit_action(member, room, "settle", **fields)
+        (resolved,) = (await room_detail(node, room))["tasks"]
+        assert (resolved["title"], resolved["beside"]) == (other["value"], [])
+        assert (
+            "settled already" in parse_page(await member.post_form(f"{ROOMS}/{room}", act="settle", **fields), 400).text
+        )
+
+
+async def test_editing_one_field_keeps_concurrent_changes(room: str, bakery: AdminSession) -> None:
+    """Another participant edits the items while the form is open."""
+    table = "price = 8\nsaving = 3"
+    await submit_action(bakery, room, "task", title="Roof", text="The old one")
+    await submit_action(bakery, room, "scenario", name="Panels", table=table)
+    detail = await room_detail(bakery.node, room)
+    task, scenario = detail["tasks"][0]["key"], detail["scenarios"][0]["key"]
+    page = parse_page(await bakery.get(f"{ROOMS}/{room}"))
+    assert ("input", {"type": "hidden", "name": "was-title", "value": "Roof"}) in page.tags
+    for action, fields in (
+        ("task", {"key": task, "title": "Flat roof", "who": "solar"}),
+        ("scenario", {"key": scenario, "rows": ["price = 9"]}),
+    ):
+        await bakery.node.perform(room_operations.perform_room_action, room=room, act=action, said=fields)
+    task_before = {"was-title": "Roof", "was-text": "The old one", "was-who": "", "was-state": "open", "was-due": ""}
+    await submit_action(
+        bakery, room, "task", key=task, title="Roof", text="The old one", who="", due="", state="doing", **task_before
+    )
+    scenario_before = {"was-name": "Panels", "was-table": table, "was-text": ""}
+    changed = table.replace("3", "4").replace("\n", "\r\n")
+    await submit_action(
+        bakery, room, "scenario", key=scenario, name="Panels", table=changed, text="", **scenario_before
+    )
+    detail = await room_detail(bakery.node, room)
+    assert [detail["tasks"][0][name] for name in ("title", "who", "state")] == ["Flat roof", "solar", "doing"]
+    assert [row["said"] for row in detail["scenarios"][0]["rows"]] == ["9", "4"]
+
+
+async def test_expiring_item_can_be_renewed(room: str, bakery: AdminSession) -> None:
+    await submit_action(bakery, room, "close", result="reached", why="it is")
+    await submit_action(bakery, room, "renewal", title="Care of the panels", ends="2027-01-20", days="30")
+    assert "runs out on" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "Say what becomes of it" in parse_page(await bakery.get(ROOMS)).text
+    key = (await room_detail(bakery.node, room))["renewals"][0]["key"]
+    await submit_action(bakery, room, "renew", key=key, answer="renew", until="2031-01-20")
+    assert "runs out on" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    await submit_action(bakery, room, "renew", key=key, answer="next")
+    assert (await room_detail(bakery.node, room))["title"] == "Care of the panels"
+
+
+async def test_buyer_previews_and_writes_a_testimonial(
+    room_coop: RoomEnvironment, room: str, bakery: AdminSession
+) -> None:
+    room_coop.perform("solar", room, "agree")
+    await submit_action(bakery, room, "reading", value="2500")
+    assert "What everybody may read" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    await submit_action(bakery, room, "close", result="reached", why="it is")
+    before = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    for expected in ("So it would stand on the page of solar", "5,200 → 2,500"):
+        assert expected in before
+    solar = f"{(await member_ids(bakery.node))['solar']}00"
+    assert (
+        "is not a number"
+        in parse_page(await bakery.post_form(f"{ROOMS}/{room}", act="vouch", key=solar, hours="x"), 400).text
+    )
+    await submit_action(bakery, room, "vouch", key=solar, text="They came when it snowed.", hours="2")
+    assert "They came when it snowed." in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+
+
+async def test_seller_publishes_a_received_testimonial(room_coop: RoomEnvironment, room: str) -> None:
+    room_coop.perform("bakery", room, "close", {"result": "partly", "why": "so it is"})
+    room_coop.post.execute(
+        "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="They came when it snowed."
+    )
+    async with serve_member(room_coop.net, "solar") as node:
+        member = await log_in_admin(node)
+        text = parse_page(await member.get(f"{ROOMS}/{room}")).text
+        assert "The buyer says of you" in text
+        (testimonial,) = (await node.perform(testimonial_operations.list_testimonials))["references"]
+        await submit_action(member, room, "publish", key=testimonial["key"])
+        assert "Everybody can read it on" in parse_page(await member.get(f"{ROOMS}/{room}")).text
+        assert "They came when it snowed." in (await GuestBrowser(node).page(f"/members/{testimonial['member']}")).text
+
+
+async def test_orders_can_be_linked_to_tasks(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
+    set_up_seller(room_coop, "solar")
+    order, other = place_order(room_coop), place_order(room_coop)
+    await submit_action(bakery, room, "task", title="Mount them", needs="25 panels")
+    await submit_action(bakery, room, "task", title="Clean them", needs="1 brush")
+    page = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "Buy what the plan needs" in page
+    assert "Which of your orders?" in page
+    assert "Say which order" in parse_page(await bakery.post_form(f"{ROOMS}/{room}", act="order"), 400).text
+    task = (await room_detail(bakery.node, room))["tasks"][0]["key"]
+    await submit_action(bakery, room, "order", order=f"{order}\n{other}", task=task)
+    assert [entry["task"] for entry in (await room_detail(bakery.node, room))["orders"]] == [task] * 2
+    text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "Which of your orders?" not in text
+    assert "Ordered:" in text
+
+
+async def test_room_export_and_calendar_feed(room: str, bakery: AdminSession) -> None:
+    await submit_action(bakery, room, "task", title="Mount them", due="2031-03-01")
+    response = await bakery.get(f"{ROOMS}/{room}/export")
+    assert "attachment" in response.headers["Content-Disposition"]
+    assert "Mount them" in response.text
+    assert "SUMMARY:Mount them" in (await bakery.get(f"{ROOMS}/{room}/plan.ics")).text
+    await bakery.post_form("/own/dates")
+    path = re.search(r"/dates/[\w-]{28}\.ics", parse_page(await bakery.get(ROOMS)).text)
+    assert path
+    assert "SUMMARY:Mount them" in (await GuestBrowser(bakery.node).get(path[0])).text
+    invited = await bakery.post_form(f"{ROOMS}/{room}/invite", guest="Gil", role="expert")
+    link = re.search(r"/room/[\w-]{28}", parse_page(await bakery.get(invited.headers["Location"])).text)
+    assert link
+    assert "Mount them" in (await GuestBrowser(bakery.node).get(f"{link[0]}/export")).text
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ({"act": "vouch", "key": ""}, "Nobody called"),
+        ({"act": "vouch", "key": "{solar}", "hours": "-1"}, "Write how many hours"),
+        ({"act": "vouch", "key": "{solar}", "hours": "9" * 20}, "has too many digits"),
+        ({"act": "vouch", "key": "{solar}", "hours": "1e400"}, "is not a number"),
+        ({"act": "vouch", "key": "{solar}", "text": "x" * 9_000}, "cannot be signed"),
+        ({"act": "vouch", "key": "{me}"}, "Nobody called"),
+        ({"act": "publish", "key": ""}, "No buyer has given you"),
+        ({"act": "publish", "key": "zz\x00"}, "No buyer has given you"),
+        ({"act": ""}, "Nobody can"),
+    ],
+)
+async def test_invalid_action_shows_an_error(
+    room: str, bakery: AdminSession, fields: dict[str, str], expected: str
+) -> None:
+    members = await member_ids(bakery.node)
+    await submit_action(bakery, room, "close", result="partly", why="so it is")
+    typed = {
+        name: value.format(solar=f"{members['solar']}00", me=f"{members['bakery']}00") for name, value in fields.items()
+    }
+    assert expected in parse_page(await bakery.post_form(f"{ROOMS}/{room}", **typed), 400).text
+
+
+async def test_only_guest_links_are_shown(room: str, bakery: AdminSession) -> None:
+    for seat in ("0", "1", "255", "256", "-1", "%C2%B2", "x", "1" * 9_000):
+        assert "The private link for" not in parse_page(await bakery.get(f"{ROOMS}/{room}?link={seat}")).text
+
+
+@pytest.mark.parametrize(
+    ("goal", "title"),
+    [("Warm  water", "Warm water"), ("省エネ" * 40, f"{'省エネ' * 26}省…"), ("word " * 30, f"{'word ' * 15}…")],
+)
+def test_title_is_derived_from_the_goal(goal: str, title: str) -> None:
+    assert goal_room_forms.parse_new_room({"goal": goal})[0] == title

@@ -1,0 +1,114 @@
+"""The group buy admin page."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.group_buys import operations as group_buy_operations
+from coopnode.sales.orders import operations as order_operations
+from tests.unit.sales import group_buy_environment
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node
+from tests.unit.web.shop.test_catalog import parse_page
+
+PATH = "/own/pools"
+OIL = {"title": "Olive oil, case", "price_minor": 6_000, "currency": "EUR"}
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    """The mill sells oil and is offline; the corner shop organizes a group buy for it."""
+    local_coop = LocalCoop(tmp_path)
+    anna, mill, corner = local_coop.create("Anna's Tools", "The Mill", "Corner Shop")
+    mill.run_operation(inventory_operations.add_listing, sku="oil", listing=OIL, quantity_milli=9_000)
+    for shop in (anna, corner):
+        shop.run_operation(
+            inventory_operations.set_profile, profile={"name": shop.core.config.name, "address": "Quay 1"}
+        )
+    local_coop.sync()
+    corner.run_operation(
+        group_buy_operations.open_group_buy,
+        member="The Mill",
+        sku="oil",
+        title="Bottle",
+        pieces=12,
+        text="Cold pressed.",
+    )
+    local_coop.sync()
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def node(coop: LocalCoop) -> AsyncIterator[RunningNode]:
+    async with running_node(coop.shops[0]) as server:
+        yield server
+
+
+@pytest.fixture
+async def member(node: RunningNode) -> AdminSession:
+    return await log_in_admin(node)
+
+
+async def test_member_joins_a_group_buy(node: RunningNode, member: AdminSession) -> None:
+    text = parse_page(await member.get(PATH)).text
+    for expected in (
+        "Bottle",
+        "€5.00 each at most",
+        "12 more pieces are needed",
+        "by Corner Shop",
+        "Cold pressed.",
+    ):
+        assert expected in text
+    (group_buy,) = (await node.perform(group_buy_operations.list_group_buys))["pools"]
+    assert (
+        "whole numbers"
+        in parse_page(await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="six"), 400).text
+    )
+    assert (
+        "at least one piece"
+        in parse_page(await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="0"), 400).text
+    )
+    assert (await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="6")).status == 303
+    assert "Your share: 6 pieces" in parse_page(await member.get(f"{PATH}?done=joined")).text
+    assert "stays in it" in parse_page(await member.post_form(f"{PATH}/leave", pool=group_buy["pool"]), 400).text
+    assert "Only the organiser" in parse_page(await member.post_form(f"{PATH}/close", pool=group_buy["pool"]), 400).text
+    assert (await node.perform(order_operations.list_orders, side="buyer"))["total"] == 1
+
+
+async def test_organizer_sees_participants(tmp_path: Path) -> None:
+    group = group_buy_environment.create_environment(tmp_path)
+    group_buy = group.open_group_buy()
+    group.join(group_buy, cora=6)
+    bert = group.net.members.pop("bert")
+    async with running_node(MemberNode(bert.context, bert.lock)) as node:
+        organizer = await log_in_admin(node)
+        assert "See who is in it" in parse_page(await organizer.get(PATH)).text
+        assert "cora : 6 pieces · joined" in parse_page(await organizer.get(f"{PATH}?pool={group_buy}")).text
+    bert.lock.release()
+    group.net.close()
+
+
+async def test_member_organizes_and_cancels_a_group_buy(
+    coop: LocalCoop, node: RunningNode, member: AdminSession
+) -> None:
+    mill = coop.shops[1].core.member_id.hex()
+    assert "/own/pools?member=" in (await member.get(f"/listing/{mill}/oil")).text
+    page = parse_page(await member.get(f"{PATH}?member={mill}&sku=oil"))
+    assert "oil" in page.attribute_values("input", "value")
+    fields = {"member": mill, "sku": "oil", "title": "Small bottle", "pieces": "24", "may_leave": "1"}
+    invalid = parse_page(await member.post_form(PATH, **fields | {"sku": "water"}), 400)
+    assert "no article 'water'" in invalid.text
+    assert "Small bottle" in invalid.attribute_values("input", "value"), "what was typed is still there"
+    assert (await member.post_form(PATH, **fields)).status == 303
+    (mine,) = [
+        entry for entry in (await node.perform(group_buy_operations.list_group_buys))["pools"] if entry["is_mine"]
+    ]
+    assert (mine["most_each"]["minor"], mine["may_leave"]) == (250, True)
+    assert "See who is in it" not in parse_page(await member.get(PATH)).text, "nobody is"
+    assert (await member.post_form(f"{PATH}/close", pool=mine["pool"], off="1")).status == 303
+    assert "The organiser has called it off." in parse_page(await member.get(PATH)).text

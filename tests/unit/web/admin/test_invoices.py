@@ -1,0 +1,207 @@
+"""Invoices and other order documents: printable pages, UBL files and invoice settings."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory import operations as inventory_operations
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.storage import Transaction
+from tests.unit.sales.invoices import en16931_rules
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+from tests.unit.web.shop.test_catalog import parse_page
+
+CUSTOMER = {
+    "name": "Clara <b>Muster</b>",
+    "address": "Mill Lane 3",
+    "postcode": "6000",
+    "city": "Luzern",
+    "country": "CH",
+}
+ORDER_TOKEN = "a-private-link"
+IBAN = "DE89 3704 0044 0532 0130 00"
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    local_coop = LocalCoop(tmp_path)
+    local_coop.create("Anna's Mill")
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
+    async with running_node(coop.shops[0]) as node:
+        yield await log_in_admin(node)
+
+
+def place_guest_order(tables: Transaction, core: NodeContext) -> tuple[str, PostCommit]:
+    """Place a guest order with this node's own member."""
+    share = SellerOrderDraft(core.member_id, (("flour", 6), ("tin", 1)), PriceLimit(100_000, "EUR"))
+    _, news = checkout.check_out(tables, core, ORDER_TOKEN, [share], CUSTOMER, {})
+    return checkout.list_checkout_orders(tables, ORDER_TOKEN)[0].thread_id.hex(), news
+
+
+async def create_order(node: RunningNode) -> str:
+    flour = {"title": "Flour", "price_minor": 250, "currency": "EUR", "tax_bp": 700, "price_steps": [[5, 230]]}
+    tin = {"title": "Tin", "price_minor": 11_903, "currency": "EUR", "tax_bp": 1_900}
+    for sku, listing in (("flour", flour), ("tin", tin)):
+        await node.perform(inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=50_000)
+    return str(await node.perform(place_guest_order))
+
+
+async def apply_order_action(node: RunningNode, order: str, step: str, **data: Any) -> None:
+    await node.perform(order_operations.submit_order_event, order=order, step=step, said=data, side="seller")
+
+
+async def latest_document_number(node: RunningNode, order: str, kind: str) -> str:
+    """Return the number of the latest document of a kind. It starts with the year."""
+    documents = (await node.perform(order_operations.show_order, order=order))["papers"]
+    return str([document["number"] for document in documents if document["paper"] == kind][-1])
+
+
+async def save_invoice_settings(member: AdminSession, **fields: str) -> Any:
+    return await member.post_form("/own/papers", **({"name": "Mill GmbH", "days": "14", "iban": IBAN} | fields))
+
+
+async def test_invoice_is_available_as_page_and_ubl(member: AdminSession) -> None:
+    assert (await save_invoice_settings(member, country="de", vat_id="DE136695976")).status == 303
+    order = await create_order(member.node)
+    await apply_order_action(member.node, order, "bill")
+    number = await latest_document_number(member.node, order, "invoice")
+    page = parse_page(await member.get(f"/own/orders/{order}/invoice/{number}"))
+    for expected in ("Mill GmbH", "Clara <b>Muster</b>", IBAN, "€132.83", "instead of €2.50", "Please pay by"):
+        assert expected in page.text
+    assert ("svg", {"viewbox": "0 0 135 135", "class": "segno"}) in page.tags
+    file = await member.get(f"/own/orders/{order}/invoice/{number}?format=ubl")
+    assert file.headers["Content-Disposition"] == f'attachment; filename="invoice-{number}.xml"'
+    assert en16931_rules.find_violations(file.text) == []
+
+
+async def test_reverse_charge_invoice_states_the_exemption(
+    member: AdminSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await save_invoice_settings(member, country="de", vat_id="DE136695976", abroad="goods")
+    monkeypatch.setitem(CUSTOMER, "vat_id", "ATU 12345678")
+    order = await create_order(member.node)
+    assert (
+        "First check that the VAT id ATU12345678 is its own"
+        in parse_page(await member.get(f"/own/orders/{order}")).text
+    )
+    await apply_order_action(member.node, order, "accept")
+    await apply_order_action(member.node, order, "bill")
+    document_path = f"/own/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
+    text = parse_page(await member.get(document_path)).text
+    for expected in ("Intra-Community supply", "Your VAT id: ATU12345678", "€112.93"):
+        assert expected in text
+    assert en16931_rules.find_violations((await member.get(f"{document_path}?format=ubl")).text) == []
+
+
+async def test_order_on_statement_has_no_payment_details(member: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
+    await save_invoice_settings(member, country="de", vat_id="DE136695976")
+    monkeypatch.setattr(OrderState, "is_centrally_billed", True)
+    order = await create_order(member.node)
+    assert "on the co-op's bill of the month in which" in parse_page(await member.get(f"/own/orders/{order}")).text
+    await apply_order_action(member.node, order, "parcel")
+    await apply_order_action(member.node, order, "complete")
+    assert "This stands on the co-op's bill of 20" in parse_page(await member.get(f"/own/orders/{order}")).text
+    await apply_order_action(member.node, order, "bill")
+    document_path = f"/own/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
+    text = parse_page(await member.get(document_path)).text
+    assert ("nobody pays it by itself" in text, IBAN in text, "Please pay" in text) == (True, False, False)
+    assert en16931_rules.find_violations((await member.get(f"{document_path}?format=ubl")).text) == []
+
+
+async def test_invoice_can_be_voided(member: AdminSession) -> None:
+    order = await create_order(member.node)
+    await apply_order_action(member.node, order, "bill")
+    number = await latest_document_number(member.node, order, "invoice")
+    document_path = f"/own/orders/{order}/invoice/{number}"
+    assert ("button", {"class": "danger"}) in parse_page(await member.get(document_path)).tags
+    assert ("button", {"class": "danger"}) not in parse_page(await member.get(f"{document_path}?side=buyer"), 404).tags
+    assert (await member.post_form(f"{document_path}/retract")).status == 303
+    assert await latest_document_number(member.node, order, "credit") > number
+
+
+async def test_each_document_type_has_a_page(member: AdminSession) -> None:
+    await save_invoice_settings(member, automatic="on")
+    order = await create_order(member.node)
+    await apply_order_action(member.node, order, "parcel", carrier="Post", track="99")
+    await apply_order_action(member.node, order, "take_back", lines=[[0, 2]])
+    invoice, credit = [await latest_document_number(member.node, order, kind) for kind in ("invoice", "credit")]
+    for path, expected in (
+        ("order", "Flour"),
+        ("confirmation", "Order confirmation 20"),
+        ("parcel/1", "Packing slip 1"),
+        (f"invoice/{invoice}", "For your banking app"),
+        (f"credit/{credit}", f"Invoice {invoice}"),
+    ):
+        page = parse_page(await member.get(f"/own/orders/{order}/{path}"))
+        assert expected in page.text
+        assert ("a", {"href": f"/own/orders/{order}"}) in page.tags
+    assert "€" not in parse_page(await member.get(f"/own/orders/{order}/parcel/1")).text  # the shipment may be a gift
+
+
+async def test_invoice_number_may_contain_a_slash(member: AdminSession) -> None:
+    order = await create_order(member.node)
+    await apply_order_action(member.node, order, "bill", number="RE/7 ä")
+    (document_path,) = [
+        attributes["href"]
+        for _, attributes in parse_page(await member.get(f"/own/orders/{order}")).tags
+        if "RE%2F" in str(attributes)
+    ]
+    assert "Invoice RE/7 ä" in parse_page(await member.get(str(document_path))).text
+
+
+async def test_admin_documents_require_login(member: AdminSession) -> None:
+    order = await create_order(member.node)
+    response = await member.node.get(f"/own/orders/{order}/confirmation")
+    assert (response.status, response.headers["Location"].startswith("/login")) == (303, True)
+    assert (await member.get(f"/own/orders/{order}/invoice/7")).status == 404
+
+
+async def test_guest_accesses_documents_with_order_token(member: AdminSession) -> None:
+    await save_invoice_settings(member, automatic="on", vat_id="DE136695976")
+    order = await create_order(member.node)
+    await apply_order_action(member.node, order, "parcel")
+    number = await latest_document_number(member.node, order, "invoice")
+    document_path = f"/order/{ORDER_TOKEN}/{order}/invoice/{number}"
+    assert ("a", {"href": document_path}) in parse_page(await member.node.get(f"/order/{ORDER_TOKEN}")).tags
+    response = await member.node.get(document_path)
+    assert "Please pay by" in parse_page(response).text
+    assert (response.headers["Cache-Control"], response.headers["X-Robots-Tag"]) == ("no-store", "noindex")
+    assert en16931_rules.find_violations((await member.node.get(f"{document_path}?format=ubl")).text) == []
+    for invalid_path in (
+        f"/order/{ORDER_TOKEN}/{'0' * 32}/invoice/{number}",
+        f"/order/another/{order}/invoice/{number}",
+    ):
+        assert (await member.node.get(invalid_path)).status == 404
+
+
+async def test_invalid_invoice_settings_show_errors(member: AdminSession) -> None:
+    response = await save_invoice_settings(member, iban="DE00 1234", city="Berlin")
+    page = parse_page(response, 400)
+    assert "'DE00 1234' is no IBAN" in page.text
+    assert any(tag == "input" and attributes.get("value") == "Berlin" for tag, attributes in page.tags)
+    assert "as whole numbers" in parse_page(await save_invoice_settings(member, days="soon"), 400).text
+
+
+async def test_settings_page_lists_missing_fields(member: AdminSession) -> None:
+    assert (
+        "Most countries want this too: Address, Town, Country, Tax number"
+        in parse_page(await member.get("/own/papers")).text
+    )
+    await save_invoice_settings(member, address="Mill 1", city="Berlin", country="DE", tax_number="12/34")
+    assert "Most countries" not in parse_page(await member.get("/own/papers")).text

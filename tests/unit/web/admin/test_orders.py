@@ -1,0 +1,196 @@
+"""Order management in the admin pages, using plain form submissions."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.sales.orders import buyer
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.storage import Transaction
+from tests.unit.sales import order_environment
+from tests.unit.sales.order_environment import OrderEnvironment
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.api.test_governance import serve_member
+from tests.unit.web.harness import RunningNode
+from tests.unit.web.shop.test_catalog import parse_page
+
+ORDERS = "/own/orders"
+
+
+@pytest.fixture
+def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
+    scenario = order_environment.create_environment(tmp_path, auto_accept=False)
+    yield scenario
+    scenario.net.close()
+
+
+@pytest.fixture
+async def orders(market: OrderEnvironment) -> list[str]:
+    """One order that awaits Anna's acceptance, and one that she has accepted."""
+    order_ids = [market.buy(), market.buy(("flour", 4))]
+    market.send_event("anna", order_ids[1], "accept")
+    return order_ids
+
+
+@pytest.fixture
+async def node(market: OrderEnvironment, orders: list[str]) -> AsyncIterator[RunningNode]:
+    async with serve_member(market.net) as server:
+        yield server
+
+
+@pytest.fixture
+async def anna(node: RunningNode) -> AdminSession:
+    return await log_in_admin(node)
+
+
+async def submit_action(anna: AdminSession, order: str, step: str, **fields: str) -> None:
+    response = await anna.post_form(f"{ORDERS}/{order}", step=step, side="seller", **fields)
+    assert (response.status, response.headers["Location"]) == (303, f"{ORDERS}/{order}?side=seller&done=stepped")
+
+
+async def order_status(anna: AdminSession, order: str) -> str:
+    detail = await anna.node.perform(order_operations.show_order, order=order)
+    return str(detail["status"])
+
+
+async def test_orders_needing_attention_are_highlighted(anna: AdminSession, orders: list[str]) -> None:
+    page = parse_page(await anna.get(ORDERS))
+    assert "Accept it →" in page.text
+    assert "Pack and send →" in page.text
+    assert "My shop 2 orders wait for you" in page.text
+    assert "2 orders wait for you" in parse_page(await anna.get("/own")).text
+    assert "wait for you" not in parse_page(await anna.node.get("/")).text, "nobody else reads that"
+    results = parse_page(await anna.get(f"{ORDERS}?q=muster&show=waiting"))
+    assert [href for href in results.attribute_values("a", "href") if orders[0] in href]
+    assert "There is no such order" in parse_page(await anna.get(f"{ORDERS}?q=nobody")).text
+    assert "You have not bought anything yet" in parse_page(await anna.get(f"{ORDERS}?side=buyer")).text
+
+
+async def test_seller_processes_an_order_to_completion(anna: AdminSession, orders: list[str]) -> None:
+    order, _ = orders
+    page = parse_page(await anna.get(f"{ORDERS}/{order}"))
+    assert "Can you deliver this?" in page.text
+    assert "Clara Muster Mill Lane 3" in page.text
+    await submit_action(anna, order, "accept", packs0="2", packs1="2")
+    page = parse_page(await anna.get(f"{ORDERS}/{order}?done=stepped"))
+    assert "Done. The other side hears of it." in page.text
+    assert "Accepted as 2027-00002: 2 × Flour 1 kg, 2 × Salt" in page.text
+    await submit_action(anna, order, "parcel", packs0="2", packs1="0", state="sent", carrier="Post")
+    slip = next(
+        href
+        for href in parse_page(await anna.get(f"{ORDERS}/{order}")).attribute_values("a", "href")
+        if "/parcel/" in href
+    )
+    assert "Packing slip" in parse_page(await anna.get(slip)).text
+    await submit_action(anna, order, "parcel", parcel="1", state="delivered", carrier="Post")
+    await submit_action(anna, order, "cancel", packs1="2", why="It is sold out.")
+    await submit_action(anna, order, "paid", amount="5,00", currency="EUR")
+    await submit_action(anna, order, "say", text="Thank you!\r\nAnna")
+    await submit_action(anna, order, "complete")
+    page = parse_page(await anna.get(f"{ORDERS}/{order}"))
+    for text in (
+        "Parcel 1 was delivered",
+        "Called off: 2 × Salt",
+        "It is sold out.",
+        "Thank you!",
+        "5.00 EUR have come",
+    ):
+        assert text in page.text
+    assert await order_status(anna, order) == "completed"
+    response = await anna.post_form(f"{ORDERS}/{order}/erase")
+    assert response.headers["Location"].endswith("done=erased")
+    assert "Muster" not in parse_page(await anna.get(f"{ORDERS}/{order}")).text
+
+
+async def test_invalid_form_shows_error_and_keeps_input(anna: AdminSession, orders: list[str]) -> None:
+    async def error_page(step: str, **fields: str) -> str:
+        response = await anna.post_form(f"{ORDERS}/{orders[0]}", step=step, side="seller", **fields)
+        return parse_page(response, 400).text
+
+    assert "The order has moved on" in await error_page("complete", text="Still here")
+    assert "Still here" in await error_page("complete", text="Still here")
+    assert "There is not so much of this left" in await error_page("accept", packs0="9")
+    assert "Choose at least one pack" in await error_page("accept", packs0="0")
+    assert "as a whole number" in await error_page("accept", packs0="some")
+    assert "is nothing to say in an order" in await error_page("dance")
+    assert await order_status(anna, orders[0]) == "ordered"
+    foreign = await anna.node.request("POST", f"{ORDERS}/{orders[0]}", data={"step": "accept"})
+    assert foreign.status == 401
+    assert (await anna.node.get(ORDERS)).status == 303
+
+
+async def test_duplicate_submission_is_applied_once(anna: AdminSession, orders: list[str]) -> None:
+    """Recording the same payment twice would double the amount paid."""
+    detail = await anna.node.perform(order_operations.show_order, order=orders[1])
+    paid = {"step": "paid", "amount": "10,00", "currency": "EUR", "stands": str(detail["stands"])}
+    assert (await anna.post_form(f"{ORDERS}/{orders[1]}", **paid)).status == 303
+    assert (
+        "has changed since you looked at it"
+        in parse_page(await anna.post_form(f"{ORDERS}/{orders[1]}", **paid), 400).text
+    )
+    del paid["stands"]  # the version field is what rejects the duplicate
+    assert (await anna.post_form(f"{ORDERS}/{orders[1]}", **paid)).status == 303
+    detail = await anna.node.perform(order_operations.show_order, order=orders[1])
+    assert detail["paid"]["minor"] == 2_000
+
+
+async def test_order_is_marked_new_until_viewed(anna: AdminSession, orders: list[str]) -> None:
+    assert parse_page(await anna.get(ORDERS)).text.count(" New ") == 2
+    await anna.get(f"{ORDERS}/{orders[0]}?side=seller")
+    assert parse_page(await anna.get(ORDERS)).text.count(" New ") == 1
+
+
+async def test_pick_list_aggregates_open_orders(anna: AdminSession, orders: list[str]) -> None:
+    await submit_action(anna, orders[0], "accept", packs0="3", packs1="2")
+    page = parse_page(await anna.get(f"{ORDERS}/pick"))
+    assert "7 Flour 1 kg flour 4 × 2027-00001 Clara Muster · 3 × 2027-00002 Clara Muster" in page.text
+    for order in orders:
+        await submit_action(anna, order, "parcel")
+    assert "There is nothing to pick" in parse_page(await anna.get(f"{ORDERS}/pick")).text
+
+
+async def test_orders_export_as_csv(anna: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coopnode.web.admin.orders.EXPORT_BATCH_SIZE", 1)
+    response = await anna.get(f"{ORDERS}/export?show=open")
+    assert response.headers["Content-Disposition"] == 'attachment; filename="orders.csv"'
+    rows = list(csv.DictReader(io.StringIO(response.text.removeprefix("\ufeff"), newline="")))
+    assert [(row["order"], row["sku"], row["amount"]) for row in rows] == [
+        *(("2027-00001", "flour", "10.00"), ("2027-00001", "delivery", "0.00")),
+        *(("", "flour", "7.50"), ("", "salt", "2.00"), ("", "delivery", "0.00")),
+    ]
+
+
+async def test_saved_reply_prefills_the_message(anna: AdminSession, orders: list[str]) -> None:
+    saved = await anna.post_form(f"{ORDERS}/replies", name="ready", text="Hello {name}, {number} comes to {total}.")
+    assert saved.headers["Location"].endswith("done=text")
+    assert "Hello {name}" in parse_page(await anna.get(f"{ORDERS}/replies")).text
+    page = await anna.get(f"{ORDERS}/{orders[1]}?reply=ready")
+    assert "Hello Clara Muster, 2027-00001 comes to 10.00 EUR.</textarea>" in page.text
+    assert "short name" in parse_page(await anna.post_form(f"{ORDERS}/replies", name="", text="Hello"), 400).text
+    assert (await anna.post_form(f"{ORDERS}/replies/remove", name="ready")).status == 303
+    assert "Hello" not in parse_page(await anna.get(f"{ORDERS}/replies")).text
+
+
+async def test_seller_sees_who_picks_up_the_order(market: OrderEnvironment) -> None:
+    hub, anna = market.net["bert"].member_id, market.net["anna"].member_id
+
+    def request_quote(tables: Transaction, core: NodeContext) -> tuple[str, PostCommit]:
+        mailbox, price_limit = MessageBox(tables, core), PriceLimit(10_000, "EUR", "pick-up", collector_id=hub)
+        thread_id = buyer.request_quote(mailbox, anna, [("salt", 1)], {}, {}, b"b" * 16, price_limit=price_limit)
+        return thread_id.hex(), mailbox.post_commit
+
+    order = market.post.execute("bert", request_quote)
+    market.send_event("anna", order, "accept")
+    async with serve_member(market.net) as node:
+        page = parse_page(await (await log_in_admin(node)).get(f"{ORDERS}/{order}"))
+    assert "bert comes for these goods and brings them to the buyer." in page.text
+    assert "Ready to be fetched Sent all the same" in page.text

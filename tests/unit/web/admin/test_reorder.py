@@ -1,0 +1,94 @@
+"""Reorder points and barcode lookup in the admin pages."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.inventory import operations as inventory_operations
+from coopnode.inventory import reorder
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.harness import LocalCoop, listing_record, running_node, stock_record, wait_until
+from tests.unit.web.shop.test_catalog import parse_page
+
+GTIN = "4006381333931"
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    local_coop = LocalCoop(tmp_path)
+    local_coop.create("Anna's Tools", "Ben's Paper", "Cleo's Pens")
+    marker = {"gtin": GTIN, "category": ["Office", "Pens"], "brand": "Stabilo", "price_minor": 200, "currency": "EUR"}
+    local_coop.shops[1].publish_records(
+        [listing_record("M1", title="Marker yellow", **marker), stock_record("M1", said_ms=1, quantity_milli=40_000)]
+    )
+    with_image = {**marker, "picture_urls": ["https://pens.example/marker.jpg"], "price_minor": 150}
+    local_coop.shops[2].publish_records(
+        [
+            listing_record("P-7", title="Marker yellow", **with_image),
+            stock_record("P-7", said_ms=1, quantity_milli=40_000),
+        ]
+    )
+    local_coop.sync()
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
+    async with running_node(coop.shops[0]) as node:
+        await wait_until(lambda: node.node.indexer.searchable_seq > 0)
+        yield await log_in_admin(node)
+
+
+async def test_barcode_prefills_from_other_listings(member: AdminSession) -> None:
+    page = parse_page(await member.get(f"/own/stock/article?gtin={GTIN}"))
+    assert "Ben's Paper and 1 more sell it too" in page.text or "Cleo's Pens and 1 more sell it too" in page.text
+    for expected in ("Marker yellow", "Stabilo", "Office &gt; Pens", "https://pens.example/marker.jpg"):
+        assert f'value="{expected}"' in (await member.get(f"/own/stock/article?gtin={GTIN}")).text
+    fields = {"is_new": "1", "title": "Marker, yellow", "gtin": GTIN, "sku": "PEN", "price": "1.80", "quantity": "3"}
+    response = await member.post_form("/own/stock/article", picture="https://pens.example/marker.jpg", **fields)
+    assert response.status == 303
+    assert (await member.node.perform(inventory_operations.show_listing, sku="PEN"))["listing"]["picture_urls"] == [
+        "https://pens.example/marker.jpg"
+    ]
+
+
+async def test_unknown_or_invalid_barcode_is_reported(member: AdminSession) -> None:
+    assert "Nobody sells it yet" in parse_page(await member.get("/own/stock/article?gtin=96385074")).text
+    invalid = await member.get("/own/stock/article?gtin=4006381333932")
+    assert invalid.status == 400
+    assert "is no barcode" in invalid.text
+
+
+async def test_low_stock_is_listed_with_a_supplier(member: AdminSession) -> None:
+    assert "tells you when it is time to buy" in parse_page(await member.get("/own/reorder")).text
+    own_listing = {"title": "Marker yellow", "gtin": GTIN, "price_minor": 100, "currency": "EUR"}
+    await member.node.perform(inventory_operations.add_listing, sku="PEN", listing=own_listing, quantity_milli=3_000)
+    assert (await member.post_form("/own/reorder", sku="PEN", point="2", lot="10")).status == 303
+    assert "Nothing runs low." in parse_page(await member.get("/own/reorder")).text
+    await member.node.perform(inventory_operations.set_stock, sku="PEN", quantity_milli=2_000)
+    text = parse_page(await member.get("/own/reorder?sku=PEN")).text
+    assert "1 article runs low" in text
+    assert f"10 x {GTIN}" in text
+    assert "Cleo's Pens" in text, "the cheapest of the others, and not the own shop"
+    assert "15.00" in text
+    assert (await member.post_form("/own/reorder/remove", sku="PEN")).status == 303
+    assert "What you watch" not in parse_page(await member.get("/own/reorder")).text
+
+
+async def test_invalid_reorder_form_shows_error(member: AdminSession) -> None:
+    for fields, expected in (
+        ({"sku": "NONE", "point": "2"}, "There is no article"),
+        ({"sku": "NONE", "point": "few"}, "as a number"),
+        ({"sku": "NONE", "point": "2", "lot": "many"}, "as a whole number"),
+    ):
+        response = await member.post_form("/own/reorder", **fields)
+        assert response.status == 400
+        assert expected in response.text
+    await member.node.perform(inventory_operations.add_listing, sku="PEN", listing={"title": "Marker"})
+    with pytest.raises(InvalidInputError, match="0 or more"):
+        await member.node.perform(reorder.set_reorder_rule, sku="PEN", point_milli=-1)

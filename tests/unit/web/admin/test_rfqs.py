@@ -1,0 +1,69 @@
+"""Request (RFQ) pages: posting, responding and opening a goal room."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.protocol.goal_rooms import rfq_response
+from coopnode.shopping import rfq_operations
+from coopnode.storage.tables.rfq_responses import RfqResponseRow
+from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+from tests.unit.web.shop.test_catalog import parse_page
+
+
+@pytest.fixture
+async def bakery(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    """A node in a co-op where a mill requests help and an expert offers it."""
+    local_coop = LocalCoop(tmp_path)
+    _, mill, expert = local_coop.create("Bakery", "Mill", "Expert")
+    mill.run_operation(rfq_operations.add_rfq, what="somebody who connects our till", kind="help", where="Basel")
+    expert.run_operation(rfq_operations.add_rfq, what="connecting tills", kind="offer", days=30)
+    local_coop.sync()
+    async with running_node(local_coop.shops[0]) as server:
+        yield server
+    local_coop.close()
+
+
+async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -> None:
+    member = await log_in_admin(bakery)
+    form = {"purpose": "Halve the bill", "where": "Basel", "budget": "12000 EUR", "kind": "", "days": "9"}
+    assert (await member.post_form("/own/wanted", what="less energy", **form)).status == 303
+    assert (await member.post_form("/own/wanted", what="less energy", days="x")).status == 400
+    public_text = parse_page(await bakery.get("/wanted")).text
+    for text in ("Halve the bill", "up to €12,000.00", "Help that is asked for", "Help that is offered"):
+        assert text in public_text
+    assert "Send the answer" not in public_text, "guests ask a member"
+    assert "Nobody has answered yet" in parse_page(await member.get("/own/wanted")).text
+
+    core = bakery.node.context
+    expert = next(response for response in core.require_membership().roster.current if response != core.member_id)
+    key = core.database.read(lambda tables: rfq_operations.list_rfqs(tables, core))[0]["wanted"][0]["key"]
+    thread_id = rfq_response.derive_response_thread_id(core.member_id, expert, key)
+    member_id = RfqResponseRow(thread_id, core.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
+    await bakery.node.write(lambda tables: tables.rfq_responses.save(member_id))
+    assert "1 answer to what you look for" in parse_page(await member.get("/own")).text
+    page = parse_page(await member.get("/own/wanted")).text
+    assert "Let us see" in page
+    assert "Go on together" in page
+    room = (await member.post_form("/own/wanted/meet", answers=thread_id.hex())).headers["Location"]
+    assert room.startswith("/own/rooms/")
+    assert "To the goal room" in parse_page(await member.get("/own/wanted")).text
+
+
+async def test_member_responds_and_requests_help(bakery: RunningNode) -> None:
+    member = await log_in_admin(bakery)
+    page = parse_page(await member.get("/wanted"))
+    assert "Send the answer" in page.text
+    assert "Ask for this help" in page.text
+    fields = {str(single["name"]): str(single["value"]) for tag, single in page.tags if single.get("type") == "hidden"}
+    form = {"member": "Mill", "wish": "somebody", "kind": "help", "text": "On Monday"}
+    assert (await member.post_form("/own/wanted/answer", **form)).headers["Location"] == "/wanted?done=answered"
+    assert "On Monday" in parse_page(await member.get("/own/wanted")).text
+    field = await member.post_form("/own/wanted/ask", members=fields["members"], title=fields["title"], goal="A till")
+    assert field.headers["Location"].startswith("/own/rooms/")
+    many = await member.post_form("/own/wanted/ask", members="Mill\r\nExpert\r\n", title="Tills", apart="1")
+    assert many.headers["Location"] == "/own/rooms"

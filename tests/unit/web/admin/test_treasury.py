@@ -1,0 +1,124 @@
+"""The treasury admin pages and the public sponsor notice."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+
+import pytest
+
+from coopnode.protocol.governance import parameters
+from coopnode.protocol.treasury.accounts import BilledAmounts
+from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
+from coopnode.treasury import statements as treasury_statements
+from coopnode.web.rendering import treasury
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+from tests.unit.web.shop.test_catalog import parse_page
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    local_coop = LocalCoop(tmp_path)
+    local_coop.create("anna")
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def node(coop: LocalCoop) -> AsyncIterator[RunningNode]:
+    async with running_node(coop.shops[0]) as server:
+        yield server
+
+
+@pytest.fixture
+async def member(node: RunningNode) -> AdminSession:
+    return await log_in_admin(node)
+
+
+@pytest.fixture
+def treasurer(node: RunningNode) -> None:
+    """Make Anna the treasurer without an election."""
+    core = node.node.context
+    core.require_membership().roster.offices["treasurer"] = ((core.member_id, 2**50),)  # type: ignore[index]
+
+
+async def test_treasury_requires_login_and_treasurer_to_write(node: RunningNode, member: AdminSession) -> None:
+    for path in ("/own/purse", "/own/purse/export", "/own/purse/bill"):
+        assert (await node.get(path)).status == 303
+        assert (await member.get(path)).status == 200
+    assert "Write into the book" not in (await member.get("/own/purse")).text
+    rejected = await member.post_form("/own/purse", what="contribution", amount="5")
+    assert (rejected.status, "Only the treasurer" in rejected.text) == (400, True)
+
+
+async def test_treasurer_records_and_exports_entries(member: AdminSession, treasurer: None) -> None:
+    fields = {"what": "contribution", "amount": "250", "name": "Mill <b>Street</b>", "text": "for the hall"}
+    assert (await member.post_form("/own/purse", **fields)).status == 303
+    assert (await member.post_form("/own/purse/cost", amount="6.50")).status == 303
+    page = parse_page(await member.get("/own/purse"))
+    for text in ("€250.00 in the purse", "Mill <b>Street</b>", "1 of 1 members says that its node costs €6.50"):
+        assert text in page.text
+    invalid = await member.post_form("/own/purse", what="fee", amount="5", text="<i>kept</i>")
+    assert (invalid.status, "Say which member" in invalid.text, "&lt;i&gt;kept" in invalid.text) == (400, True, True)
+    export = await member.get("/own/purse/export?form=csv")
+    assert "contribution,Mill <b>Street</b>,250.00,EUR,for the hall" in export.text
+    assert "attachment" in export.headers["Content-Disposition"]
+    assert (await member.get("/own/purse/export?form=pdf")).status == 400
+    assert (await member.get("/own/purse?period=soon")).status == 400
+
+
+async def test_sponsor_is_shown_only_if_policy_allows(
+    member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    fields = {"what": "contribution", "amount": "250", "name": "Mill Street", "link": "https://mill.example"}
+    await member.post_form("/own/purse", **fields, until="2999-12-31")
+    assert "Mill Street" not in (await member.node.get("/members")).text
+    monkeypatch.setattr(parameters, "get_choice_parameter", lambda *_: "yes")
+    page = await member.node.get("/votes")
+    assert "Sponsor Mill Street has given to this co-op." in parse_page(page).text
+    assert 'rel="sponsored nofollow noopener noreferrer external"' in page.text
+
+
+def test_chart_bars_stay_within_bounds() -> None:
+    months = [{"came_in": {"minor": minor}, "went_out": {"minor": 50}} for minor in (0, 1, 100)]
+    chart = treasury.build_monthly_chart(months, 200)
+    assert [bar["high"] for bar in chart["bars"]] == [0, 25, 1, 25, 50, 25]
+    assert all(bar["y"] + bar["high"] == 100 and bar["x"] + chart["wide"] <= 1_000 for bar in chart["bars"])
+    assert chart["line"] == 0
+    assert treasury.build_monthly_chart([], 0)["bars"] == []
+
+
+async def test_treasurer_views_and_settles_a_statement(
+    member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    me, other = member.node.node.context.member_id, b"o" * 20
+    line = StatementLine(202612, "EUR", me, other, BilledAmounts(10_000, 500))
+    rest = StatementDiscrepancy(202612, "EUR", other, me, BilledAmounts(700), BilledAmounts())
+    statements = {
+        (me, "EUR"): MemberStatement(10_000, 500, fee_minor=200),
+        (other, "EUR"): MemberStatement(0, 0, 10_000, 500),
+    }
+    monkeypatch.setattr(
+        treasury_statements, "load_statements", lambda *_: StatementRun(statements, (line,), (rest,), {"EUR": 200})
+    )
+    page = parse_page(await member.get("/own/purse/bill?period=2026-12"))
+    for text in ("bill of 2026-12", "To get from the co-op: €93.00", "€95.00", "−€95.00", "€7.00 go on the bill"):
+        assert text in page.text
+    assert "To pay to the co-op: €95.00" in parse_page(await member.get(f"/own/purse/bill?member={other.hex()}")).text
+    export = await member.get("/own/purse/bill?period=2026-12&format=csv")
+    assert "anna,EUR,100.00,5.00,0.00,0.00,2.00,93.00,93.00" in export.text
+    fields = {"member": me.hex(), "period": "2026-12", "currency": "EUR"}
+    changed = await member.post_form("/own/purse/bill", **fields, seen="94.00 EUR")
+    assert (changed.status, "has changed since" in changed.text) == (400, True)
+    assert (await member.post_form("/own/purse/bill", **fields, seen="93.00 EUR")).status == 303
+    journal = parse_page(await member.get("/own/purse")).text
+    assert "A member's bill, paid out 2026-12" in journal
+    assert "€95.00 was paid out for goods whose buyers have not paid" in journal
+
+
+async def test_empty_statement_is_explained(member: AdminSession) -> None:
+    page = parse_page(await member.get("/own/purse/bill")).text
+    assert "Nothing stands on this bill." in page
+    assert "The members have not voted to pay each other through one bill." in page
+    assert "more can come" in parse_page(await member.get("/own/purse/bill?period=2999")).text

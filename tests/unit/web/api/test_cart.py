@@ -1,0 +1,178 @@
+"""Cart estimates, checkout and order tracking over the API."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.core.post_commit import PostCommit
+from coopnode.sales.cart import checkout as cart_checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.orders import buyer
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.storage import Transaction
+from coopnode.web.middleware import sessions
+from coopnode.web.services import checkout
+from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.guest_browser import member_ids
+from tests.unit.web.harness import RunningNode, running_node
+
+MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+ORDER_TOKEN = "A" * 28
+
+
+@pytest.fixture
+async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    """The mill's node; the other two nodes are offline."""
+    monkeypatch.setattr(checkout, "SELLER_WAIT_MS", 0)
+    coop = create_default_coop(tmp_path)
+    async with running_node(coop.shops[0]) as node:
+        yield node
+    coop.close()
+
+
+async def post_json(shop: RunningNode, path: str, body: Any, status: int = 200) -> Any:
+    response = await shop.request("POST", f"/api/v1/{path}", json=body)
+    assert response.status == status, response.text
+    return response.json()
+
+
+def checkout_body(seller_id: str, sku: str, quantity: int, **extra: Any) -> dict[str, Any]:
+    return {
+        "person": {"name": "Gil"},
+        "orders": [{"member": seller_id, "items": [{"sku": sku, "packs": quantity}], **extra}],
+    }
+
+
+async def test_cart_estimate(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    items = [
+        {"member": members[MILL], "sku": "w1", "packs": 2},
+        {"member": members[CORNER], "sku": "tin", "packs": 30},
+        {"member": members[CORNER], "sku": "gone", "packs": 1},
+    ]
+    result = await post_json(shop, "baskets/estimate", {"items": items})
+    assert [total["text"] for total in result["totals"]] == ["19.00 EUR"]
+    mill, corner = result["parts"]
+    assert (mill["member_name"], mill["total"]["minor"], mill["delivery"][0]["way"]) == (MILL, 320, "fetch")
+    assert [(line["packs"], line["lacks"]) for line in corner["lines"]] == [(20, "fewer"), (0, "unknown")]
+
+
+async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    body = checkout_body(members[MILL], "w1", 2, most={"minor": 320, "currency": "EUR"}) | {"link": ORDER_TOKEN}
+    result = await post_json(shop, "baskets", body)
+    assert result["page"] == f"{shop.url}/order/{ORDER_TOKEN}"
+    (order,) = result["orders"]
+    assert (order["status"], order["total"]["minor"], order["number"]) == ("accepted", 320, order["number"])
+    assert await post_json(shop, "baskets", body) == result, "the same basket again"
+    assert (await shop.perform(order_operations.list_orders))["total"] == 1
+    updated = await post_json(
+        shop, f"orders/{ORDER_TOKEN}", {"order": order["thread"], "step": "cancel", "said": {"why": "Too much"}}
+    )
+    assert updated["orders"][0]["status"] == "cancelled"
+    assert (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"][0]["history"][-1]["text"] == "Too much"
+
+
+async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    result = await post_json(shop, "baskets", checkout_body(members[MILL], "w1", 2))
+    (order,) = result["orders"]
+    assert (order["status"], order["waits_for"]) == ("quoted", "order")
+    data = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
+    step = {"order": order["thread"], "step": "order", "said": data}
+    problem = await post_json(shop, f"orders/{result['link']}", step | {"said": data | {"total_minor": 1}}, 400)
+    assert problem["type"].endswith("wrong_sum")
+    assert (await post_json(shop, f"orders/{result['link']}", step))["orders"][0]["status"] == "accepted"
+
+
+async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    result = await post_json(shop, "baskets", checkout_body(members[MILL], "w1", 2))
+    (order,) = result["orders"]
+    data = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
+    step = {"order": order["thread"], "step": "order", "said": data}
+    first, second = [await post_json(shop, f"orders/{result['link']}", step) for _ in range(2)]
+    assert first == second
+
+
+async def test_shipping_requires_an_address(shop: RunningNode) -> None:
+    await shop.perform(
+        shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 100, "currency": "EUR"}
+    )
+    members, max_total = await member_ids(shop), {"minor": 1_000, "currency": "EUR"}
+    (pickup_order,) = (await post_json(shop, "baskets", checkout_body(members[MILL], "w1", 1, most=max_total)))[
+        "orders"
+    ]
+    assert (pickup_order["status"], pickup_order["total"]["minor"]) == ("accepted", 160)
+    result = await post_json(shop, "baskets", checkout_body(members[MILL], "w1", 1, most=max_total, way="parcel"))
+    (quoted_order,) = result["orders"]
+    assert quoted_order["status"] == "quoted"
+    data = {"quote": quoted_order["quote"]["id"], "delivery": 0, "total_minor": 260}
+    body = {"order": quoted_order["thread"], "step": "order", "said": data}
+    assert "no address" in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
+
+
+async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    result = await post_json(shop, "baskets", checkout_body(members[MILL], "w1", 2))
+    (order,) = result["orders"]
+    valid = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
+    for step, data, expected in (
+        ("order", valid | {"delivery": "0"}, "whole number"),
+        ("order", valid | {"delivery": 7}, "no quote with this way"),
+        ("order", valid | {"total_minor": 3.2}, "whole number"),
+        ("order", valid | {"thread": "x"}, "no field 'thread'"),
+        ("cancel", {"step": "say", "text": "Hello"}, "no field 'step'"),
+        ("say", {"text": "Hello", "more": 1.5}, "no field 'more'"),
+    ):
+        body = {"order": order["thread"], "step": step, "said": data}
+        assert expected in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
+    assert len((await shop.json(f"/api/v1/orders/{result['link']}"))["orders"][0]["history"]) == 2
+
+
+@pytest.mark.parametrize(
+    ("change", "status"),
+    [
+        ({"orders": []}, 400),
+        ({"person": {"name": ""}}, 400),
+        ({"link": "short"}, 400),
+        ({"person": {"name": "Gil", "country": "DEU"}}, 400),
+        (checkout_body("00" * 20, "w1", 1), 404),
+        (checkout_body("00" * 20, "w1", 1, most={"minor": 1}), 400),
+    ],
+)
+async def test_invalid_checkout_is_rejected(shop: RunningNode, change: dict[str, Any], status: int) -> None:
+    members = await member_ids(shop)
+    assert "detail" in await post_json(shop, "baskets", checkout_body(members[MILL], "w1", 1) | change, status)
+    assert (await shop.perform(order_operations.list_orders))["total"] == 0
+
+
+async def test_cors_allows_estimates_but_not_checkout(shop: RunningNode) -> None:
+    preflight_headers = {"Origin": "https://evil.example", "Access-Control-Request-Method": "POST"}
+    assert (await shop.request("OPTIONS", "/api/v1/baskets/estimate", headers=preflight_headers)).status == 204
+    assert (await shop.request("OPTIONS", "/api/v1/baskets", headers=preflight_headers)).status == 405
+    preflight = await shop.request("OPTIONS", f"/api/v1/orders/{ORDER_TOKEN}", headers=preflight_headers)
+    assert "POST" not in preflight.headers["Access-Control-Allow-Methods"]
+    members = await member_ids(shop)
+    text = str(checkout_body(members[MILL], "w1", 1)).replace("'", '"')
+    plain = await shop.request("POST", "/api/v1/baskets", data=text, headers={"Content-Type": "text/plain"})
+    assert plain.status == 415, "which a page could send unasked"
+
+
+async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
+    members = await member_ids(shop)
+    share = SellerOrderDraft(bytes.fromhex(members[CORNER]), (("tin", 1),), None)
+
+    def buy(tables: Transaction) -> tuple[bool, PostCommit]:
+        return cart_checkout.check_out(tables, shop.node.context, ORDER_TOKEN, [share], {}, {}, seat=buyer.MEMBER_SEAT)
+
+    assert await shop.node.run_action(buy)
+    assert (await shop.get(f"/api/v1/orders/{ORDER_TOKEN}")).status == 404
+    token = await shop.node.write(sessions.create_session, shop.node.context.env, "test")
+    cookie = {"Cookie": f"{sessions.get_session_cookie_name(shop.node.context.member_id)}={token}"}
+    assert (await shop.get(f"/order/{ORDER_TOKEN}", headers=cookie)).status == 200, "but on the pages, to the member"

@@ -1,0 +1,94 @@
+"""Goal rooms over the API."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode import goal_rooms
+from tests.unit.governance.test_calendar import parse_events
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+
+GOAL = {"goal": "Halve the energy bill", "measures": ["Energy [kWh]: 5200 -> 2600 by 2031-12-31"]}
+ROOM_REQUEST = {"name": "Gil", "title": "Energy", "goal": GOAL, "invite": ["Solar"]}
+
+
+@pytest.fixture
+async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    coop = LocalCoop(tmp_path)
+    members = coop.create("Bakery", "Solar")
+    async with running_node(members[0]) as node:
+        yield node
+    coop.close()
+
+
+async def post_json(node: RunningNode, path: str, body: Any, status: int = 200) -> Any:
+    response = await node.request("POST", f"/api/v1/rooms{path}", json=body)
+    assert response.status == status, response.text
+    return response.json()
+
+
+async def test_guest_opens_a_room_and_adds_a_task(node: RunningNode) -> None:
+    opened = await post_json(node, "", ROOM_REQUEST)
+    link = opened["link"]
+    assert opened["page"] == f"{node.url}/room/{link}"
+    assert (opened["role"], [entry["name"] for entry in opened["people"]]) == ("buyer", ["Gil", "Solar"])
+    updated = await post_json(
+        node, f"/{link}", {"act": "task", "said": {"title": "Look at the oven", "due": "2031-01-02"}}
+    )
+    assert updated["tasks"][0]["title"] == "Look at the oven"
+    detail = await node.json(f"/api/v1/rooms/{link}")
+    assert detail["proposals"][0]["measures"][0]["from"] == "5200"
+    assert "link" not in detail
+    calendar = await node.get(f"/room/{link}/plan.ics")
+    assert calendar.headers["Cache-Control"] == "no-store"
+    assert [entry["SUMMARY"] for entry in parse_events(calendar.text)] == ["Look at the oven"]
+
+
+async def test_member_calendar_has_a_private_url(node: RunningNode) -> None:
+    opened = await node.perform(goal_rooms.operations.open_room, title="Energy")
+    task = {"title": "Bake", "due": "2031-01-02"}
+    await node.perform(goal_rooms.operations.perform_room_action, room=opened["room"], act="task", said=task)
+    path = (await node.perform(goal_rooms.calendar.get_calendar_url))["path"]
+    assert "SUMMARY:Bake" in (await node.get(path)).text
+    assert (await node.get("/dates/x.ics")).status == 404
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "status"),
+    [
+        ("", ROOM_REQUEST | {"name": ""}, 400),
+        ("", ROOM_REQUEST | {"invite": ["Nobody"]}, 404),
+        ("", ROOM_REQUEST | {"goal": {"goal": "x", "measures": 5}}, 400),
+        ("/none", {"act": "say", "said": {"text": "x"}}, 404),
+        ("/{link}", {"act": "dance"}, 404),
+        ("/{link}", {"act": "say"}, 400),
+        ("/{link}", {"act": "say", "said": {"text": 5}}, 400),
+    ],
+)
+async def test_invalid_request_is_rejected(node: RunningNode, path: str, body: Any, status: int) -> None:
+    link = (await post_json(node, "", ROOM_REQUEST))["link"] if path else ""
+    assert "detail" in await post_json(node, path.replace("{link}", link), body, status)
+
+
+async def test_guest_rooms_respect_the_hourly_setting(node: RunningNode) -> None:
+    core = node.node.context
+    core.config = replace(core.config, guests_an_hour=1)
+    await post_json(node, "", ROOM_REQUEST)
+    assert (await post_json(node, "", ROOM_REQUEST, 429))["type"].endswith("too_many_orders")
+    core.config = replace(core.config, guests_an_hour=0)
+    await post_json(node, "", ROOM_REQUEST, 404)
+
+
+async def test_cross_site_writes_are_rejected(node: RunningNode) -> None:
+    link = (await post_json(node, "", ROOM_REQUEST))["link"]
+    preflight_headers = {"Origin": "https://evil.example", "Access-Control-Request-Method": "POST"}
+    for path in ("", f"/{link}"):
+        preflight = await node.request("OPTIONS", f"/api/v1/rooms{path}", headers=preflight_headers)
+        assert "POST" not in preflight.headers.get("Access-Control-Allow-Methods", "")
+    plain = await node.request("POST", f"/api/v1/rooms/{link}", data="{}", headers={"Content-Type": "text/plain"})
+    assert plain.status == 415

@@ -1,0 +1,120 @@
+"""The response cache serves a response until the data changes, and keeps its ages current."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from coopnode.catalog.search_service import SearchService
+from coopnode.inventory import operations as inventory_operations
+from coopnode.web.middleware import response_cache
+from coopnode.web.middleware.response_cache import CachedResponse, ResponseCache
+from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
+
+
+@pytest.fixture
+async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    coop = LocalCoop(tmp_path)
+    (anna,) = coop.create("Anna")
+    anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", said_ms=1, quantity_milli=1_000)])
+    async with running_node(anna) as server:
+        await wait_until(lambda: len(server.node.indexer.stock) > 0)
+        yield server
+    coop.close()
+
+
+@pytest.fixture
+def searches(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The search texts that reach the catalog, in order."""
+    texts: list[str] = []
+    original = SearchService.search
+
+    def answer(self: SearchService, tables: object, query: object) -> object:
+        texts.append(query.text)  # type: ignore[attr-defined]
+        return original(self, tables, query)  # type: ignore[arg-type]
+
+    monkeypatch.setattr(SearchService, "search", answer)
+    return texts
+
+
+async def wait_until_idle(node: RunningNode) -> None:
+    """Wait for startup work to finish, because any change would invalidate the cache."""
+    before: object = None
+    while before != (before := response_cache.get_data_version(node.node)):
+        await node.get("/api/v1/status")
+
+
+@pytest.mark.parametrize("path", ["/api/v1/products?q=hammer&near=47,8", "/?q=hammer&near=47,8"])
+async def test_requests_with_location_are_not_cached(node: RunningNode, searches: list[str], path: str) -> None:
+    await wait_until_idle(node)
+    first, second = await node.get(path), await node.get(path)
+    assert searches == ["hammer", "hammer"]
+    assert first.status == second.status == 200
+
+
+@pytest.mark.parametrize("path", ["/api/v1/products?q=hammer", "/?q=hammer"])
+async def test_identical_search_is_computed_once(node: RunningNode, searches: list[str], path: str) -> None:
+    await wait_until_idle(node)
+    first, second = await node.get(path), await node.get(path)
+    assert searches == ["hammer"]
+    assert (first.status, first.text) == (second.status, second.text)
+    assert first.headers["ETag"] == second.headers["ETag"]
+    again = await node.get(path, headers={"If-None-Match": first.headers["ETag"]})
+    assert (again.status, again.text, searches) == (304, "", ["hammer"])
+
+
+async def test_change_invalidates_the_cache(node: RunningNode) -> None:
+    async def quantity() -> str:
+        (product,) = (await node.json("/api/v1/products?q=hammer"))["products"]
+        return str(product["listing"]["stock"][0]["quantity"])
+
+    before = await quantity()
+    await node.perform(inventory_operations.set_stock, sku="a", quantity_milli=7_000)
+    assert (before, await quantity()) == ("1", "7")
+
+
+async def test_requests_with_cookies_bypass_the_cache(node: RunningNode, searches: list[str]) -> None:
+    await wait_until_idle(node)
+    for _ in range(2):
+        await node.get("/?q=hammer", headers={"Cookie": "whatever=1"})
+    assert searches == ["hammer", "hammer"]
+
+
+def make_cached(value: object, created_ms: int) -> CachedResponse:
+    ages = response_cache.insert_age_placeholders(value)
+    body = msgspec.json.encode(value)
+    return CachedResponse(
+        body.split(response_cache.AGE_PLACEHOLDER.encode()),
+        ages,
+        {},
+        "tag",
+        created_ms,
+        created_ms + response_cache.API_TTL_MS,
+        len(body),
+    )
+
+
+def test_cached_ages_advance() -> None:
+    """Only age fields change, even if listing text imitates one."""
+    text = '\0 and "age_s":1'
+    value = {"age_s": 5, "stock": [{"age_s": 7, "text": text}, {"age_s": None}], "attributes": {"age_s": "1"}}
+    cached = make_cached(copy.deepcopy(value), 10_500)
+    assert msgspec.json.decode(cached.render_body(11_400 - 500)) == value
+    later = msgspec.json.decode(cached.render_body(13_500))
+    assert (later["age_s"], later["stock"][0]) == (8, {"age_s": 10, "text": text})
+
+
+def test_cache_evicts_by_size_state_and_age() -> None:
+    cache = ResponseCache(max_bytes=100)
+    entries = [make_cached({"n": "x" * 30}, 0) for _ in range(4)]
+    for number, entry in enumerate(entries):
+        cache.put(number, "state", entry)
+    assert cache.get(0, "state", 1) is None, "the oldest has gone"
+    assert cache.get(3, "state", 1) is entries[3]
+    assert cache.get(3, "another state", 1) is None, "nothing outlives a change"
+    cache.put(3, "state", entries[3])
+    assert cache.get(3, "state", response_cache.API_TTL_MS) is None, "nor some seconds"

@@ -1,0 +1,125 @@
+"""Goal room notifications for members and guests: sent once each, and free of room content."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.goal_rooms import operations as room_operations
+from coopnode.goal_rooms.notifications import RoomNotificationKind
+from coopnode.node.notifications import goal_rooms, orders, scheduler
+from coopnode.storage.tables.notifications import DeliveryChannel
+from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
+from tests.unit.web.api.test_governance import serve_member
+from tests.unit.web.harness import RunningNode, wait_until
+from tests.unit.web.notifications.test_orders import FakeSmtpServer, let_scheduler_run, mail_settings, smtp
+from tests.unit.web.notifications.test_scheduler import WebhookInbox, inbox
+
+__all__ = ["inbox", "smtp"]
+SECRETS = ("bakery", "Energy", "Halve", "price", "Gil")
+
+
+@pytest.fixture
+def room_coop(tmp_path: Path) -> Iterator[RoomEnvironment]:
+    scenario = create_environment(tmp_path, "bakery", "solar")
+    yield scenario
+    scenario.net.close()
+
+
+def configure(house: RoomEnvironment, name: str, **settings: Any) -> None:
+    core = house.net[name].context
+    core.config = replace(core.config, **settings)
+
+
+@asynccontextmanager
+async def running_notifier(house: RoomEnvironment, name: str) -> AsyncIterator[RunningNode]:
+    async with serve_member(house.net, name) as node:
+        task = asyncio.create_task(scheduler.run_notification_scheduler(node.node, poll_interval_s=0.01))
+        try:
+            yield node
+        finally:
+            task.cancel()
+            with suppress(asyncio.CancelledError):
+                await task
+
+
+def due_notifications(house: RoomEnvironment, name: str, channel: DeliveryChannel = DeliveryChannel.EMAIL) -> list[Any]:
+    core = house.net[name].context
+    return core.database.read(orders.get_due_notifications, core, "https://x", channel)
+
+
+async def test_member_is_notified_once_per_channel(
+    room_coop: RoomEnvironment, inbox: WebhookInbox, smtp: FakeSmtpServer
+) -> None:
+    configure(room_coop, "solar", webhook_url=inbox.url, **mail_settings(smtp))
+    room = room_coop.open_room("bakery", "solar", goal=GOAL)
+    room_coop.perform("bakery", room, "say", {"text": "what is your price?"})
+    room_coop.perform("bakery", room, "say", {"text": "and when?"})
+    async with running_notifier(room_coop, "solar") as node:
+        await wait_until(lambda: len(inbox.received) == len(smtp.received) == 2)
+        await let_scheduler_run(node)
+    assert len(inbox.received) == len(smtp.received) == 2, "what nobody has looked at is told once"
+    bodies = [message[0] for message in inbox.received]
+    assert [(message["kind"], message["step"], message["room"]) for message in bodies] == [
+        ("room", step, room) for step in ("invited", "said")
+    ]
+    assert f"/own/rooms/{room}" in smtp.received[0].get_content()
+    for text in (*(message["text"] for message in bodies), *(message.as_string() for message in smtp.received)):
+        assert not [word for word in SECRETS if word in text]
+
+
+async def test_guest_notification_includes_the_room_link(room_coop: RoomEnvironment, smtp: FakeSmtpServer) -> None:
+    configure(room_coop, "bakery", **mail_settings(smtp))
+    room = room_coop.open_room("bakery", "solar")
+    link = room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")["link"]
+    for text in ("Hello", "Are you there?"):
+        room_coop.perform("solar", room, "say", {"text": text})
+    async with running_notifier(room_coop, "bakery") as node:
+        await wait_until(lambda: len([message for message in smtp.received if message["To"] == "gil@example.org"]) == 2)
+        await let_scheduler_run(node)
+        url = node.url
+    emails = [message for message in smtp.received if message["To"] == "gil@example.org"]
+    assert [message["Subject"] for message in emails] == [
+        "You are invited to a goal room.",
+        "Somebody has written in a goal room.",
+    ]
+    assert all(f"{url}/room/{link}" in message.get_content() for message in emails)
+
+
+def test_notifications_resume_after_viewing_and_stop_on_removal(room_coop: RoomEnvironment) -> None:
+    configure(room_coop, "bakery", smtp_server="mail.example", email="bea@example.org")
+    room = room_coop.open_room("bakery", "solar")
+    room_coop.invite("bakery", room, guest="Gil", email="gil@example.org")
+    room_coop.perform("solar", room, "say", {"text": "One"})
+    room_coop.net.run_operation("bakery", room_operations.mark_room_seen, room=room, seat=1)
+    room_coop.perform("solar", room, "say", {"text": "Two"})
+    to_guest = [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.to]
+    assert to_guest == ["invited", "said", "said"]
+    room_coop.perform("bakery", room, "remove", {"who": "Gil"})
+    room_coop.perform("solar", room, "say", {"text": "Three"})
+    assert [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.to] == [
+        "invited",
+        "said",
+        "said",
+        "removed",
+    ]
+
+
+def test_deleted_room_sends_no_notifications(room_coop: RoomEnvironment) -> None:
+    configure(room_coop, "solar", webhook_url="https://x")
+    room = room_coop.open_room("bakery", "solar")
+    assert len(due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK)) == 1
+    room_coop.perform("bakery", room, "close", {"result": "reached", "why": "done"})
+    room_coop.net.run_operation("solar", room_operations.delete_room, room=room)
+    assert due_notifications(room_coop, "solar", DeliveryChannel.WEBHOOK) == []
+
+
+@pytest.mark.parametrize("news", list(RoomNotificationKind))
+def test_every_notification_kind_has_a_message(news: RoomNotificationKind) -> None:
+    assert goal_rooms.describe_update(news).endswith(".")

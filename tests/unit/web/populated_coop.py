@@ -1,0 +1,148 @@
+"""A co-op with data for every API endpoint: polls in every state, comments, listings, an order and a goal room."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from typing import Any
+
+from coopnode import goal_rooms
+from coopnode.goal_rooms import testimonials
+from coopnode.governance import operations as governance_operations
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.cart import checkout
+from coopnode.sales.cart.checkout import SellerOrderDraft
+from coopnode.sales.orders.buyer import PriceLimit
+from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.sales.storefronts import sections
+from coopnode.web.api.endpoints import ApiEndpoint
+from tests.support.members import InMemoryCoop
+from tests.support.voting import cast_ballots, open_poll, run_poll
+from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
+from tests.unit.web.harness import MemberNode, RunningNode, listing_record, running_node, stock_record
+
+MEMBER_NAMES = ("anna", "bert", "carl", "dora")
+ORDER_TOKEN = "basket-of-a-guest-of-anna-AA"
+"""Access token of a guest's order."""
+FEE_EFFECT = {"what": "number", "name": "fee_bp"}
+ALL_LISTING_FIELDS = {
+    "brand": "Forge",
+    "text": "Steel",
+    "category": ["Tools", "Hammers"],
+    "attributes": {"colour": "red"},
+    "gtin": "4006381333931",
+    "mpn": "F-1",
+    "unit": "KGM",
+    "pack_milli": 500,
+    "minimum": 2,
+    "weight_g": 500,
+    "language": "en",
+    "tags": ["steel"],
+    "tax_bp": 1900,
+    "tax_included": True,
+    "url": "https://anna.example/h",
+    "picture_urls": ["https://anna.example/h.jpg"],
+    "pictures": [b"\x07" * 32],
+}
+
+
+@dataclass(frozen=True)
+class PopulatedCoop:
+    """Anna's running node and the IDs of its sample data."""
+
+    node: RunningNode
+    poll: str
+    closed_poll: str
+    """ID of a poll that has been decided."""
+    product: str
+    """Product number of the hammer."""
+    room: str
+    """Access token of a guest's goal room."""
+
+    def path_for(self, operation: ApiEndpoint[Any]) -> str:
+        """Return a path for this endpoint that refers to existing data."""
+        core = self.node.node.context
+        member = core.member_id.hex()
+        name = {"proof": "ordinary"}.get(operation.name, "fee_bp")
+        path_params = {
+            "member": member,
+            "key": core.database.read(testimonials.list_published_testimonials, core, core.member_id)[0].key.decode(),
+            "sku": "H-1",
+            "id": self.poll,
+            "poll": self.closed_poll,
+            "page": "0",
+            "name": name,
+            "kind": "charter",
+            "number": self.product,
+            "link": self.room if operation.name == "room" else ORDER_TOKEN,
+            "front": "corner",
+        }
+        query = f"?member={member}&sku=H-1" if operation.name == "proved_listing" else ""
+        return operation.openapi_path.format(**path_params) + query
+
+
+@asynccontextmanager
+async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
+    """Run one node of a four-member co-op filled with sample data."""
+    net.create_coop(*MEMBER_NAMES)
+    for name in MEMBER_NAMES:
+        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+    decided = run_poll(net, {"anna": 40, "bert": 60, "carl": 80}, title="Fee", effect=FEE_EFFECT, method="number")
+    run_poll(net, {"anna": "no"}, title="Lost")
+    hidden = open_poll(net, title="Hidden", hidden=True)
+    cast_ballots(net, hidden, anna="yes")
+    poll = open_poll(net, title="Van", window_ms=90_000)
+    net.run_operation("bert", governance_operations.comment_on_proposal, proposal=poll, text="Who drives?")
+    cast_ballots(net, poll, anna="yes", bert="no")
+    async with running_node(MemberNode(net["anna"].context, net["anna"].lock)) as node:
+        profile = {"name": "Anna Ltd", "country": "DE", "place": {"lat_e7": 1, "lon_e7": -2}, "languages": ["de"]}
+        await node.perform(inventory_operations.set_profile, profile=profile)
+        await node.publish(
+            listing_record("H-1", "Hammer", price_minor=1250, currency="EUR", **ALL_LISTING_FIELDS),
+            stock_record("H-1", said_ms=1, quantity_milli=2500),
+            *(listing_record(f"n{number}", f"Nail {number} mm") for number in range(30)),
+        )
+        await node.publish(
+            make_testimonial_record(
+                sign_testimonial(net, "bert", "anna", measures=[["Screws", "kg", "1", "2", None]], minutes=90)
+            )
+        )
+        await node.perform(
+            storefront_operations.set_storefront, name="Corner", text="Well made", colour="#123456", logo=bytes(32)
+        )
+        await node.perform(sections.set_section, front="corner", name="Tools", text="For life")
+        await node.perform(
+            sections.add_section_item, front="corner", section="Tools", member="anna", sku="H-1", text="Heavy"
+        )
+        share = SellerOrderDraft(node.node.context.member_id, (("H-1", 2),), PriceLimit(10_000, "EUR"))
+        await node.perform(checkout.check_out, link=ORDER_TOKEN, shares=[share], person={"name": "Gil"}, where={})
+        (hammer,) = (await node.json("/api/v1/products?q=hammer"))["products"]
+        yield PopulatedCoop(node, poll, decided, hammer["number"], await _open_room(node))
+
+
+async def _open_room(node: RunningNode) -> str:
+    """Open a guest's goal room with one item of each kind and return its access token."""
+    goal = {"goal": "Build a shed", "budget": "900 EUR", "measures": ["Area [m2]: 0 -> 12 by 2031-06-30 (a rule)"]}
+    request = {"name": "Gil", "title": "Shed", "invite": [], "goal": goal}
+    opened = await node.perform(goal_rooms.operations.open_room_as_guest, **request)
+    room = {"room": opened["room"], "seat": 1}
+    for action, fields in (
+        ("say", {"text": "Hello"}),
+        ("scenario", {"name": "Wood", "table": "planks = 20\ncost = planks * 9\nodd = other"}),
+        ("choose", {"key": "Wood", "why": "nicer"}),
+        ("task", {"title": "Buy planks", "needs": "20 planks", "due": "2031-05-01", "who": "Gil"}),
+        ("task", {"title": "Build", "after": "Buy", "evidence": "a photo"}),
+        ("order", {"order": ORDER_TOKEN, "task": "Buy"}),
+        ("promise", {"text": "Dry wood", "who": "Gil"}),
+        ("take", {"key": "Dry"}),
+        ("reading", {"value": "4"}),
+        ("issue", {"text": "It leaks"}),
+        ("hours", {"hours": "2"}),
+        ("offer", {"text": "A saw", "goods": "H-1", "price": "5 EUR"}),
+        ("close", {"result": "partly", "why": "rain"}),
+        ("next", {"title": "A roof"}),
+        ("propose", goal),
+    ):
+        await node.perform(goal_rooms.operations.perform_room_action, **room, act=action, said=fields)
+    return str(opened["link"])

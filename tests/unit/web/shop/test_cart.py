@@ -1,0 +1,286 @@
+"""Cart and checkout pages. The cart is stored only in the guest's browser."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.inventory import operations as inventory_operations
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.shipping import operations as shipping_operations
+from coopnode.sales.shipping import pickup_operations
+from coopnode.web.middleware import csrf, sessions
+from coopnode.web.services import checkout
+from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.guest_browser import CUSTOMER, GuestBrowser, hidden_fields, input_elements, member_ids
+from tests.unit.web.harness import RunningNode, running_node
+from tests.unit.web.shop.test_catalog import parse_page
+
+MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+
+
+@pytest.fixture
+async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    """The mill's node; the other two nodes are offline."""
+    monkeypatch.setattr(checkout, "SELLER_WAIT_MS", 0)
+    coop = create_default_coop(tmp_path)
+    async with running_node(coop.shops[0]) as node:
+        yield node
+    coop.close()
+
+
+async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    assert "It is empty" in (await guest.page("/basket")).text
+    response = await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
+    assert (response.status, response.headers["Location"]) == (303, "/basket?done=added")
+    cart_response = await guest.get("/basket?done=added")
+    assert cart_response.headers["Cache-Control"] == "no-store"
+    text = parse_page(cart_response).text
+    assert "Wheat flour, 1 kg" in text
+    assert "€3.20" in text
+    assert "€0.89 each · less from 6 on" in text
+    assert "from 2 shops €8.54" in text
+    folder = shop.node.context.data_dir.path
+    assert not [
+        path for path in folder.rglob("*") if path.is_file() and guest.cart_cookie.encode() in path.read_bytes()
+    ]
+
+
+async def test_cart_cookie_is_scoped_to_the_cart_path(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    response = await guest.add_to_cart((members[MILL], "w1", 2))
+    assert "Path=/basket" in response.headers["Set-Cookie"], "so no other page is sent it"
+
+
+async def test_cart_can_be_updated(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6), (members[HARDWARE], "soap", 1))
+    rows = [str(field["value"]) for field in input_elements(await guest.page("/basket")) if field.get("name") == "item"]
+    fields = [pair for row, quantity in zip(rows, "351", strict=True) for pair in (("item", row), ("packs", quantity))]
+    response = await guest.post("/basket/change", [*fields, ("remove", rows[2]), ("near", "47.0, 8.3")])
+    assert response.headers["Location"] == "/basket"
+    assert [(item.sku, item.quantity) for item in guest.cart.items] == [("w1", 3), ("tin", 5)]
+    assert guest.cart.near == "47.0, 8.3"
+    invalid = await guest.post("/basket/change", [("item", rows[0]), ("packs", "some")])
+    assert "whole number" in parse_page(invalid, 400).text
+    assert len(guest.cart.items) == 2, "nothing is lost"
+
+
+async def test_unavailable_items_show_alternative_sellers(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "rye", 1), (members[MILL], "w500", 30), (members[MILL], "rolls", 2))
+    page = await guest.page("/basket")
+    for expected in ("Sold out", "Only 20 left", "Sold from 5 on", "Others have it: Corner Shop €0.85"):
+        assert expected in page.text
+    assert f"/listing/{members[CORNER]}/f" in page.attribute_values("a", "href")
+
+
+async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> None:
+    await shop.perform(
+        shipping_operations.set_shipping_method,
+        way="Cargo bike",
+        said={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
+    )
+    await shop.wait_for_index()
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 1))
+    assert "also sends goods, but not this order" in (await guest.page("/basket")).text
+    await guest.post("/basket/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "47.001, 8.301"})
+    assert "Cargo bike , €2.50" in (await guest.page("/basket")).text
+    assert "€4.10" in (await guest.page("/basket/send")).text
+    await guest.post("/basket/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "Atlantis"})
+    assert "No member says that it is in “Atlantis”" in (await guest.page("/basket")).text
+
+
+async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6), (members[MILL], "rye", 1))
+    response = await guest.check_out()
+    assert response.status == 303
+    assert response.headers["Cache-Control"] == "no-store"
+    assert [item.sku for item in guest.cart.items] == ["rye"], "what cannot be had stays in the basket"
+    text = (await guest.page(response.headers["Location"])).text
+    assert "Your 2 orders" in text
+    assert "1 thing that cannot be had has stayed" in text
+    assert "accepted" in text, "the mill's own node is here"
+    (order,) = (await shop.perform(order_operations.list_orders, side="seller"))["orders"]
+    assert (order["status"], order["total"]["minor"], order["person"]) == ("accepted", 320, "Gil Guest")
+    assert (await shop.perform(order_operations.list_orders, side="buyer"))["orders"] == [], (
+        "the member has bought nothing"
+    )
+
+
+async def test_duplicate_checkout_submission_orders_once(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2))
+    form = hidden_fields(await guest.page("/basket/send")) | CUSTOMER
+    first, again = await guest.post("/basket/send", form), await guest.post("/basket/send", form)
+    assert first.headers["Location"].partition("?")[0] == again.headers["Location"].partition("?")[0]
+    assert (await shop.perform(order_operations.list_orders))["total"] == 1
+
+
+async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2))
+    form = hidden_fields(await guest.page("/basket/send")) | CUSTOMER
+    await shop.perform(
+        inventory_operations.add_listing,
+        sku="w1",
+        listing={"title": "Wheat flour, 1 kg", "price_minor": 200, "currency": "EUR"},
+    )
+    response = await guest.post("/basket/send", form)
+    text = (await guest.page(response.headers["Location"])).text
+    assert "your turn" in text
+    assert "You had said yes to €3.20" in text
+    assert "together €4.00" in text
+
+
+@pytest.mark.parametrize(("field", "expected"), [("name", "your name is missing"), ("address", "need your address")])
+async def test_missing_field_shows_error_and_keeps_input(shop: RunningNode, field: str, expected: str) -> None:
+    await shop.perform(
+        shipping_operations.set_shipping_method, way="Parcel", said={"fee_minor": 490, "currency": "EUR"}
+    )
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2))
+    page = parse_page(await guest.check_out(**{field: " "}), 400)
+    assert expected in page.text
+    assert "6000" in [element.get("value") for element in input_elements(page)]
+    assert (await shop.perform(order_operations.list_orders))["total"] == 0
+
+
+async def test_cross_origin_cart_and_checkout_posts_are_rejected(
+    shop: RunningNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w1", 2))
+    form, evil = hidden_fields(await guest.page("/basket/send")) | CUSTOMER, {"Origin": "https://evil.example"}
+    assert (await guest.post("/basket/send", form, **evil)).status == 403
+    assert (await guest.post("/basket", {"add": f"{members[MILL]}:1:w25"}, **evil)).status == 403
+    assert (await shop.perform(order_operations.list_orders))["total"] == 0
+    monkeypatch.setattr(csrf, "check_origin", lambda *_: None)
+    assert (await guest.post("/basket/send", form, **evil)).status == 303, "with the defence off it does"
+
+
+async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(checkout, "get_client_key", lambda _: "192.0.2.1")
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    for _ in range(checkout.MAX_CHECKOUTS_PER_HOUR):
+        await guest.buy((members[HARDWARE], "soap", 1))
+    await guest.add_to_cart((members[HARDWARE], "soap", 1))
+    assert "Come back later" in parse_page(await guest.check_out(), 429).text
+    assert guest.cart.items
+    monkeypatch.setattr(checkout, "get_client_key", lambda _: "192.0.2.2")
+    assert (await guest.check_out()).status == 303, "others go on"
+
+
+async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    core = shop.node.context
+    core.config = replace(core.config, guests_an_hour=1)
+    await guest.buy((members[HARDWARE], "soap", 1))
+    await guest.add_to_cart((members[HARDWARE], "soap", 1))
+    assert "Come back later" in parse_page(await guest.check_out(), 429).text
+    core.config = replace(core.config, guests_an_hour=0)
+    page = await guest.page("/basket")
+    assert "takes no orders of guests" in page.text
+    assert "Go on to order" not in page.text
+
+
+async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    token = await shop.node.write(sessions.create_session, shop.node.context.env, "test")
+    guest.cookies[sessions.get_session_cookie_name(shop.node.context.member_id)] = token
+    await guest.add_to_cart((members[HARDWARE], "soap", 2), (members[MILL], "w1", 1))
+    page = await guest.page("/basket/send")
+    assert "You buy as The Mill" in page.text
+    assert "Wheat flour" not in page.text, "nobody buys from itself"
+    assert "The Mill" in [field.get("value") for field in input_elements(page)]
+    form = hidden_fields(page) | CUSTOMER
+    assert (await guest.post("/basket/send", form | {"form": "x"})).status == 403
+    response = await guest.post("/basket/send", form)
+    (bought,) = (await shop.perform(order_operations.list_orders, side="buyer"))["orders"]
+    assert bought["title"] == "soap"
+    order_path = response.headers["Location"].partition("?")[0]
+    assert "Your order" in (await guest.page(order_path)).text
+    assert (await GuestBrowser(shop).get(order_path)).headers["Location"] == "/login", "its link alone shows nothing"
+
+
+async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    matches = parse_page(await guest.post("/list", {"text": "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"}))
+    added = [
+        (str(field["name"]), str(field["value"])) for field in input_elements(matches) if field.get("name") == "add"
+    ]
+    assert len(added) == 2
+    await guest.post("/basket", added)
+    assert {item.seller.hex() for item in guest.cart.items} == {members[MILL], members[HARDWARE]}
+    planned = parse_page(await guest.post("/list/plan", {"text": "1.5 kg potatoes", "near": "47.005, 8.305"}))
+    fields = [
+        (str(field["name"]), str(field["value"]))
+        for field in input_elements(planned)
+        if field.get("name") in ("add", "way")
+    ]
+    assert ("add", f"{members[MILL]}:2:potato") in fields, "sold by the kilogram: two whole ones"
+    await guest.post("/basket", fields)
+    assert guest.cart.shipping_methods == {bytes.fromhex(members[MILL]): "pick-up"}
+    page = await guest.page(f"/listing/{members[MILL]}/rolls")
+    assert "5" in [field.get("value") for field in input_elements(page) if field.get("name") == "packs"], (
+        "the smallest order"
+    )
+
+
+async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(checkout, "SELLER_WAIT_MS", 0)
+    coop = create_default_coop(tmp_path)
+    mill, _, corner = coop.shops
+    for seller in (mill, corner):
+        seller.run_operation(
+            shipping_operations.set_shipping_method, way="Parcel", said={"fee_minor": 690, "currency": "EUR"}
+        )
+    mill.run_operation(
+        pickup_operations.set_pickup_route,
+        name="bike",
+        said={"fee_minor": 200, "per_stop_minor": 50, "currency": "EUR"},
+    )
+    coop.sync()
+    async with running_node(mill) as shop:
+        guest, members = GuestBrowser(shop), await member_ids(shop)
+        await guest.add_to_cart((members[MILL], "w1", 1), (members[CORNER], "tin", 1))
+        rows = [(f"{members[MILL]}:1:w1", "1"), (f"{members[CORNER]}:1:tin", "1")]
+        fields = [("near", "47.01, 8.3"), *(pair for row in rows for pair in zip(("item", "packs"), row, strict=True))]
+        assert "€16.39" in (await guest.page("/basket")).text
+        await guest.post("/basket/change", fields)
+        text = (await guest.page("/basket")).text
+        assert "The Mill fetches it all and brings it to you for €3.00" in text
+        assert "You save €10.80" in text
+        await guest.post("/basket/change", [*fields, ("together", "1")])
+        text = (await guest.page("/basket")).text
+        assert "€5.59" in text
+        assert "The Mill brings it to you." in text
+        assert "The Mill fetches it there and brings it to you." in text
+        assert "address" in [
+            field.get("id") for tag, field in (await guest.page("/basket/send")).tags if tag == "textarea"
+        ]
+        response = await guest.check_out()
+        text = (await guest.page(response.headers["Location"])).text
+        assert "Your 3 orders" in text
+        assert "as soon as all other shops have said yes" in text, "the corner shop's node is away"
+    coop.close()
+
+
+async def test_unreplicated_shop_is_asked_for_a_quote(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(CatalogReader, "is_remote", lambda *_: True)
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[CORNER], "kept-elsewhere", 3))
+    assert "The shop will tell you the price" in (await guest.page("/basket")).text
+    page = await guest.page("/basket/send")
+    assert "price to come" in page.text
+    response = await guest.post("/basket/send", hidden_fields(page) | CUSTOMER)
+    text = (await guest.page(response.headers["Location"])).text
+    assert "3 × kept-elsewhere" in text
+    assert "The shop works out the price" in text or "waits for the shop" in text

@@ -1,0 +1,148 @@
+"""Public governance pages: votes, policy and minutes."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from coopnode.governance import operations as governance_operations
+from coopnode.web.rendering import governance
+from tests.support.members import InMemoryCoop
+from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
+from tests.unit.web.api.test_governance import ALL_YES, MEMBER_NAMES, four_members, serve_member
+from tests.unit.web.shop.test_catalog import parse_page
+
+__all__ = ["four_members"]
+FEE = {"what": "number", "name": "fee_bp"}
+
+
+async def test_vote_pages_separate_final_from_provisional_results(four_members: InMemoryCoop) -> None:
+    run_poll(four_members, {"anna": "yes", "bert": "no", "carl": "yes"}, title="Share a van")
+    poll = open_poll(four_members, title="Set the fee", method="number", effect=FEE, window_ms=3 * 3_600_000)
+    cast_ballots(four_members, poll, anna=40, bert=60)
+    four_members.run_operation("carl", governance_operations.comment_on_proposal, proposal=poll, text="What for?")
+    async with serve_member(four_members) as node:
+        votes = parse_page(await node.get("/votes")).text
+        detail = parse_page(await node.get(f"/votes/{poll}")).text
+        assert "There are no more." in parse_page(await node.get("/votes?offset=20")).text
+        assert (await node.get("/votes/00")).status == 404
+    assert votes.index("Set the fee") < votes.index("Share a van")
+    assert "Voting is open closes in 2 h, on" in votes
+    assert "it sets the fee on members' sales to the median of all ballots. Proposed by anna" in votes
+    assert "2 of 4 have voted; the quorum of 1 is reached" in votes
+    assert "So far, counted by this node only: 0.4 % is the median" in votes
+    assert "Carried 2 yes, 1 no" in votes
+    assert "So far provisional" in detail
+    assert "official" not in detail
+    assert "What for?" in detail
+    assert f"coopnode vote cast {poll[:8]}" in detail
+
+
+async def test_closed_vote_shows_rounds_and_ballots(four_members: InMemoryCoop) -> None:
+    options = ["North", "South", "West"]
+    poll = open_poll(four_members, title="Where to?", method="ranked", options=options)
+    cast_ballots(four_members, poll, anna=[0], bert=[1, 0], carl=[1, 2], dora=[2, 0])
+    advance_time(four_members)
+    four_members.run_operation("anna", governance_operations.conclude_proposal, proposal=poll, text="We move in May.")
+    async with serve_member(four_members) as node:
+        page = parse_page(await node.get(f"/votes/{poll}"))
+    assert "Result official" in page.text
+    assert "We move in May." in page.text
+    assert "First choices" in page.text
+    assert "excluded" in page.text
+    assert "chosen" in page.text
+    assert "North > " not in page.text
+    assert "bert : South > North" in page.text
+    assert "In the minutes" in page.text
+
+
+async def test_hidden_poll_explains_that_results_are_hidden(four_members: InMemoryCoop) -> None:
+    poll = open_poll(four_members, title="Who speaks?", method="approval", options=["Anna", "Bert"], hidden=True)
+    cast_ballots(four_members, poll, anna=[0])
+    async with serve_member(four_members) as node:
+        votes = parse_page(await node.get("/votes")).text
+        detail = parse_page(await node.get(f"/votes/{poll}")).text
+    assert "The result is hidden until the poll closes." in votes
+    assert "who reads the store of its own node can count them" in detail
+    assert "Who voted how" not in detail
+    assert "To choose from: Anna Bert" in detail
+
+
+async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop) -> None:
+    async with serve_member(four_members) as node:
+        from coopnode.web.rendering import templates
+
+        macro: Any = templates._TEMPLATES.get_template("assembly.html").module
+        now_ms = node.node.context.env.now_ms()
+        poll = {"opens_ms": now_ms + 60_000, "closes_ms": now_ms + 5 * 3_600_000, "enact_ms": now_ms + 3 * 86_400_000}
+        labels = {
+            state: str(macro.standing({**poll, "state": state}, now_ms))
+            for state in (
+                "proposed",
+                "notice",
+                "open",
+                "counting",
+                "carried",
+                "enacted",
+                "rejected",
+                "no_quorum",
+                "void",
+            )
+        }
+    assert "voting begins in 1 min" in labels["notice"]
+    assert "closes in 5 h" in labels["open"]
+    assert "takes effect in 3 days" in labels["carried"]
+    assert len(set(labels.values())) == len(labels)
+
+
+async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> None:
+    run_poll(four_members, {"anna": 40}, title="Fee", method="number", effect=FEE)
+    run_poll(
+        four_members,
+        ALL_YES,
+        title="Local",
+        effect={"what": "set", "name": "criterion_local", "value": "Is it from here?"},
+    )
+    async with serve_member(four_members) as node:
+        about = parse_page(await node.get("/about"))
+        policy = parse_page(await node.get("/policy"))
+        value = parse_page(await node.get("/policy/fee_bp"))
+        text = parse_page(await node.get("/policy/criterion_local"))
+        minutes = parse_page(await node.get("/minutes?limit=3"))
+        page = parse_page(await node.get("/minutes/5"))
+        rest = parse_page(await node.get("/minutes?limit=3&offset=6"))
+    assert "3 of these 4 tellers must sign each page of the minute book." in about.text
+    assert "Is it from here?" in about.text
+    assert all(name in about.text for name in MEMBER_NAMES)
+    assert "Fee on members' sales: 0.4 %" in policy.text
+    assert policy.attribute_values("path", "d")[0].startswith("M0 100H")
+    assert "0.4 % since" in value.text
+    assert "Is it from here?" in text.text
+    assert "Page 7" in minutes.text
+    assert "Voted: anna." in page.text or "Voted: anna ." in page.text
+    assert "The charter" in rest.text
+
+
+@pytest.mark.parametrize(
+    ("parts", "written"),
+    [(0, "0"), (400_000, "4"), (333_328, "3.33"), (50_000, "0.5"), (120_000_000, "1,200"), (999, "0")],
+)
+def test_fractional_vote_counts_are_shortened(parts: int, written: str) -> None:
+    assert governance.format_ranked_votes(parts) == written
+
+
+def test_runoff_column_has_two_entries() -> None:
+    tally = {
+        "chosen": ["b"],
+        "rounds": [["scores", [], [0, 1], [9, 8, 1]], ["runoff", [0, 1], [1], [3, 4]]],
+    }
+    table = governance.build_rounds_table(tally, ["a", "b", "c"])
+    assert table["columns"] == ["Points", "Preferred by"]
+    assert [row["cells"] for row in table["rows"]] == [["9", "3"], ["8", "4"], ["1", ""]]
+    assert [row["chosen"] for row in table["rows"]] == [False, True, False]
+
+
+def test_policy_history_is_drawn_as_steps() -> None:
+    history = [{"value": 0, "since_ms": 0}, {"value": 200, "since_ms": 500}, {"value": 100, "since_ms": 750}]
+    assert governance.build_step_chart(history, 1_000) == {"path": "M0 100H500V0H750V50H1000", "greatest": 200}

@@ -1,0 +1,261 @@
+"""The guest's order page: status, buyer actions and data deletion."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+
+from coopnode.core.post_commit import PostCommit
+from coopnode.inventory import operations as inventory_operations
+from coopnode.p2p.messaging.mailbox import MessageBox
+from coopnode.protocol.orders.models import OrderState
+from coopnode.sales.cart import checkout as cart_checkout
+from coopnode.sales.cart import guest_retention
+from coopnode.sales.orders import operations as order_operations
+from coopnode.storage import Transaction
+from coopnode.web.services import checkout
+from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, input_elements, member_ids
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node, wait_until
+from tests.unit.web.shop.test_catalog import parse_page
+
+MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+DAY_MS = 86_400_000
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> Iterator[LocalCoop]:
+    local_coop = create_default_coop(tmp_path)
+    yield local_coop
+    local_coop.close()
+
+
+@pytest.fixture
+async def shop(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    """The mill's node; the other two nodes are offline."""
+    monkeypatch.setattr(checkout, "SELLER_WAIT_MS", 0)
+    async with running_node(coop.shops[0]) as node:
+        yield node
+
+
+async def list_orders(shop: RunningNode, side: str = "seller") -> list[dict[str, Any]]:
+    rows: list[dict[str, Any]] = (await shop.perform(order_operations.list_orders, side=side))["orders"]
+    return rows
+
+
+async def seller_action(shop: RunningNode, step: str, **data: Any) -> None:
+    (order,) = await list_orders(shop)
+    await shop.perform(order_operations.submit_order_event, order=order["thread"], step=step, side="seller", said=data)
+
+
+async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
+    assert re.fullmatch(r"/order/[\w-]{28}", order_path)
+    response = await GuestBrowser(shop).get(order_path)
+    assert (response.headers["Cache-Control"], response.headers["X-Robots-Tag"]) == ("no-store", "noindex")
+    text = parse_page(response).text
+    assert "Keep this address" in text
+    assert "6 × Peeled tomatoes" in text, "from a shop that has not answered yet"
+    assert (await guest.get(order_path[:-1])).status == 404
+    files = shop.node.context.data_dir.path.rglob("*")
+    token = order_path.rpartition("/")[2].encode()
+    assert not [path for path in files if path.is_file() and token in path.read_bytes()], "only its hash is kept"
+
+
+async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[CORNER], "tin", 6))
+
+    store = shop.node.context.database
+    await wait_until(
+        lambda: any(message.attempts for message in store.read(lambda tables: tables.messages.list_unacknowledged()))
+    )
+    text = (await guest.page(order_path)).text
+    assert "waits for the shop" in text
+    assert "Waits for Corner Shop since" in text
+
+
+async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[MILL], "w1", 2))
+    thread_id = (await list_orders(shop))[0]["thread"]
+    comment = {"order": thread_id, "step": "say", "text": "Is it\r\nfresh?"}
+    assert (await guest.post(order_path, comment)).headers["Location"] == f"{order_path}#{thread_id}"
+    await seller_action(shop, "say", text="Ground today.")
+    await seller_action(shop, "parcel", state="ready", where="At the back door")
+    account = {"name": "The Mill", "iban": "DE02120300000000202051", "reference": "R1"}
+    await seller_action(shop, "bill", account=account)
+    text = (await guest.page(order_path)).text
+    for expected in ("Is it fresh?", "Ground today.", "ready to be fetched", "At the back door", "To pay: €3.20", "R1"):
+        assert expected in text
+    await guest.post(order_path, {"order": thread_id, "step": "pay"})
+    await guest.post(order_path, {"order": thread_id, "step": "receive", "parcel": "1"})
+    assert "You have got everything" in (await guest.page(order_path)).text
+    lines = {"order": thread_id, "step": "return", "packs0": "1", "text": "Too much"}
+    assert "why" in parse_page(await guest.post(order_path, lines | {"text": ""}), 400).text
+    assert (await guest.post(order_path, lines)).status == 303
+    await guest.post(order_path, {"order": thread_id, "step": "dispute", "text": "One bag is open"})
+    assert "One bag is open" in (await guest.page(order_path)).text
+    await guest.post(order_path, {"order": thread_id, "step": "settle"})
+    assert "You are not content:" not in (await guest.page(order_path)).text
+
+
+async def test_order_record_can_be_downloaded_and_verified(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[MILL], "w1", 2))
+    assert "on the node of The Mill alone" in (await guest.page(order_path)).text
+    thread_id = (await list_orders(shop))[0]["thread"]
+    assert (await guest.get(f"{order_path[:-1]}/{thread_id}/file")).status == 404
+    response = await shop.client.get(f"{shop.url}{order_path}/{thread_id}/file")
+    data = await response.read()
+    assert response.headers["Content-Disposition"].endswith(f'"order-{thread_id[:8]}.coopnode"')
+    for private in ("Gil", "Mill Lane"):
+        assert private.encode() not in data
+    assert "The file of an order" in (await guest.page("/order/check")).text
+
+    async def check(file: bytes, status: int = 200) -> str:
+        form = aiohttp.FormData()
+        form.add_field("file", file, filename="order.coopnode")
+        return parse_page(await shop.request("POST", "/order/check", data=form), status).text
+
+    text = await check(data)
+    for expected in ("signed by The Mill", "Bought by a guest, on the node of The Mill", "2 × ", "€3.20"):
+        assert expected in text
+    for invalid in (b"", b"{}", data.replace(b"EUR", b"USD")):
+        assert "no order that was signed" in await check(invalid, 400)
+
+
+async def test_order_on_statement_needs_no_payment(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(OrderState, "is_centrally_billed", True)
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    text = (await guest.page(await guest.buy((members[MILL], "w1", 2)))).text
+    assert ("nobody pays it by itself" in text, "To pay:" in text) == (True, False)
+
+
+async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[MILL], "w1", 2))
+    thread_id = (await list_orders(shop))[0]["thread"]
+    assert (await guest.post(order_path, {"order": thread_id, "step": "cancel"})).status == 303
+    assert "called off" in (await guest.page(order_path)).text
+    again = parse_page(await guest.post(order_path, {"order": thread_id, "step": "cancel"}), 400)
+    assert "too late" in again.text
+
+
+async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    await guest.add_to_cart((members[MILL], "w500", 20))
+    form = hidden_fields(await guest.page("/basket/send"))
+    await shop.perform(inventory_operations.set_stock, sku="w500", quantity_milli=3_000)
+    await shop.wait_for_index()
+    order_path = (await guest.post("/basket/send", form | {"name": "Gil"})).headers["Location"].partition("?")[0]
+    page = await guest.page(order_path)
+    assert "Only 3 left" in page.text
+    assert "Others have it: Corner Shop" in page.text
+    quote_form = hidden_fields(page) | {"step": "order"}
+    shipping_options = [str(field["value"]) for field in input_elements(page) if field.get("name") == "delivery"]
+    assert shipping_options == ["0:270"]
+    assert (await guest.post(order_path, quote_form | {"delivery": "0:100"})).status == 400, (
+        "another sum than was quoted"
+    )
+    assert (await guest.post(order_path, quote_form | {"delivery": "0:270", "quote": "00" * 32})).status == 400, (
+        "another quote"
+    )
+    assert (await guest.post(order_path, quote_form | {"delivery": shipping_options[0]})).status == 303
+    assert "accepted" in (await guest.page(order_path)).text
+
+
+@pytest.mark.parametrize(
+    "form", [{}, {"step": "quote"}, {"step": "say", "text": " "}, {"step": "receive", "parcel": "x"}]
+)
+async def test_invalid_action_shows_an_error(shop: RunningNode, form: dict[str, str]) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[MILL], "w1", 2))
+    thread_id = (await list_orders(shop))[0]["thread"]
+    assert 'role="alert"' in (await guest.post(order_path, {"order": thread_id} | form)).text
+    assert (await guest.post(order_path, {"order": "00" * 16, "step": "say", "text": "x"})).status == 404
+
+
+# Data deletion
+
+
+async def count_personal_data(shop: RunningNode) -> int:
+    """Return how many messages and price limits still hold personal data."""
+
+    def count(tables: Transaction) -> int:
+        messages = tables.connection.execute("SELECT count(*) FROM letter WHERE private IS NOT NULL").fetchone()[0]
+        return int(messages + tables.connection.execute("SELECT count(*) FROM mandate").fetchone()[0])
+
+    return await shop.node.read(count)
+
+
+async def run_retention(shop: RunningNode) -> None:
+    def apply_retention(tables: Transaction) -> tuple[None, PostCommit]:
+        mailbox = MessageBox(tables, shop.node.context)
+        guest_retention.purge_expired_guests(mailbox)
+        return None, mailbox.post_commit
+
+    await shop.node.run_action(apply_retention)
+
+
+async def test_guest_can_delete_their_data(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[CORNER], "tin", 6))
+    assert await count_personal_data(shop) == 1
+    page = await guest.page(order_path)
+    assert f"{order_path}/erase" in page.attribute_values("form", "action")
+    response = await guest.post(f"{order_path}/erase", {})
+    assert "erased" in (await guest.page(response.headers["Location"])).text
+    assert (await guest.get(order_path)).status == 404
+    assert await count_personal_data(shop) == 0
+    await run_retention(shop)
+    assert len(await shop.node.read(lambda tables: tables.messages.list_unacknowledged())) == 2, (
+        "what calls it off still goes out"
+    )
+
+
+async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[MILL], "w1", 2))
+    await guest.post(f"{order_path}/erase", {})
+    (order,) = await list_orders(shop)
+    detail = await shop.perform(order_operations.show_order, order=order["thread"])
+    assert detail["history"][-1]["text"] == "Please erase my name and address as soon as the law lets you."
+    assert detail["person"]["name"] == "Gil Guest", "the seller's own record is the seller's"
+
+
+async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: RunningNode) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[CORNER], "tin", 6), (members[MILL], "w1", 1))
+    days = shop.node.context.config.guest_days
+
+    async def page_after_days(number: int) -> str:
+        coop.clock.ahead_ms = number * DAY_MS
+        await run_retention(shop)
+        return (await guest.get(order_path)).text
+
+    assert "Peeled tomatoes" in await page_after_days(days - 1)
+    text = await page_after_days(days + 1)
+    assert "Peeled tomatoes" not in text, "no more came of it"
+    assert "Wheat flour" in text, "it was accepted, so something may still come"
+    assert "no orders under this link" in await page_after_days(guest_retention.INACTIVE_DAYS + 1)
+
+
+# Log privacy
+
+
+async def test_access_token_is_not_logged(
+    shop: RunningNode, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    guest, members = GuestBrowser(shop), await member_ids(shop)
+    order_path = await guest.buy((members[MILL], "w1", 2))
+    monkeypatch.setattr(cart_checkout, "serialize_checkout_orders", lambda *_: 1 / 0)
+    assert (await guest.get(order_path)).status == 500
+    assert "GET /order/{link}" in caplog.text
+    assert order_path not in caplog.text

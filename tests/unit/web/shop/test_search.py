@@ -1,0 +1,137 @@
+"""Search URLs and filters, the member map and the product page."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coopnode.common.errors import InvalidInputError
+from coopnode.inventory import operations as inventory_operations
+from coopnode.web.rendering import member_map as member_map_filters
+from coopnode.web.rendering.filters import get_gross_price_minor
+from coopnode.web.rendering.member_map import MapMarker
+from coopnode.web.shop.search_urls import SearchParams
+from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
+from tests.unit.web.shop.test_catalog import parse_page
+
+NORTH, SOUTH = {"lat_e7": 470_900_000, "lon_e7": 83_000_000}, {"lat_e7": 470_000_000, "lon_e7": 83_500_000}
+
+
+@pytest.fixture
+async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    """Anna and Bert sell the same lamp at opposite ends of a valley."""
+    coop = LocalCoop(tmp_path)
+    anna, bert = coop.create("Anna", "Bert")
+    lamp: dict[str, Any] = {"gtin": "2050000000010", "currency": "EUR", "category": ["Lamps", "LED"]}
+    anna.run_operation(inventory_operations.set_profile, profile={"name": "Anna", "place": NORTH})
+    anna.publish_records(
+        [
+            listing_record("a", "LED lamp", price_minor=578, **lamp),
+            listing_record("c", "Candle", price_minor=90, currency="EUR"),
+        ]
+    )
+    bert.run_operation(inventory_operations.set_profile, profile={"name": "Bert", "place": SOUTH})
+    bert.publish_records(
+        [
+            listing_record("b", "LED lamp", price_minor=499, **lamp),
+            stock_record("b", said_ms=time.time_ns() // 10**6, available=False),
+        ]
+    )
+    coop.sync()
+    async with running_node(anna) as node:
+        yield node
+    coop.close()
+
+
+async def test_filters_are_removable_links(shop: RunningNode) -> None:
+    page = parse_page(await shop.get("/?q=lamp"))
+    (link,) = {href for href in page.attribute_values("a", "href") if "category=Lamps" in href}
+    filtered = parse_page(await shop.get(link))
+    assert "1 offer" in filtered.text or "2 offers" in filtered.text
+    assert "/?q=lamp" in filtered.attribute_values("a", "href")  # removes the filter
+    assert "Nothing found" in parse_page(await shop.get("/?q=lamp&price=1-2")).text
+    assert "points:" in parse_page(await shop.get("/?q=lamp&why=1")).text
+    for invalid in ("price=cheap", "sort=luck", "seller=zz", "after=x", "within=x", "within=3"):
+        assert (await shop.get(f"/?q=lamp&{invalid}")).status == 400, invalid
+
+
+async def test_product_page_lists_all_sellers(shop: RunningNode) -> None:
+    page = parse_page(await shop.get("/?q=lamp"))
+    assert "from €4.99" in page.text or "€4.99" in page.text
+    (link,) = [href for href in page.attribute_values("a", "href") if href.startswith("/product/")]
+    product = parse_page(await shop.get(link)).text
+    assert product.index("€5.78") < product.index("€4.99")  # sold-out offers come last
+    me = shop.node.context.member_id.hex()
+    assert "Others who sell it" in parse_page(await shop.get(f"/listing/{me}/a")).text
+    assert "Others who sell it" not in parse_page(await shop.get(f"/listing/{me}/c")).text
+    for number in ("1", "x", "9" * 30):
+        assert "Nobody sells this now." in parse_page(await shop.get(f"/product/{number}"), 404).text
+
+
+async def test_search_by_distance(shop: RunningNode) -> None:
+    me = shop.node.context.member_id.hex()
+    await wait_until(lambda: len(shop.node.indexer.locations) == 2)  # locations are loaded after the listings
+    text = parse_page(await shop.get(f"/?q=&near={me}&sort=distance")).text
+    assert "near Anna ×" in text
+    assert "0 m" in text
+    assert (await shop.get("/?q=&sort=distance")).status == 200  # no location given
+    typed = parse_page(await shop.get("/?q=lamp&near=47.09,+8.3&sort=distance&within=25"))
+    assert "near you ×" in typed.text
+    assert "up to 25 km away ×" in typed.text
+    assert "You" in typed.text  # on the map
+    assert "/?q=lamp&sort=distance" in typed.attribute_values(
+        "a", "href"
+    )  # removing the location also removes the radius
+    assert "near Anna ×" in parse_page(await shop.get("/?q=lamp&near=Anna")).text
+    unknown_place = await shop.get("/?q=lamp&near=%3Cb%3EAtlantis&sort=distance")
+    assert "No member says that it is in “<b>Atlantis”." in parse_page(unknown_place).text
+    assert "<b>Atlantis" not in unknown_place.text
+    assert (
+        "2 km" in parse_page(await shop.get("/members")).text or "5 km" in parse_page(await shop.get("/members")).text
+    )
+
+
+def test_url_encodes_the_whole_search() -> None:
+    params = SearchParams({"q": " lamp ", "category": "Lamps > LED", "price": "100-", "stock": "yes", "other": "x"})
+    query = params.to_query(20)
+    assert (query.text, query.category, query.price_from, query.price_to) == ("lamp", ("Lamps", "LED"), 100, None)
+    assert query.in_stock
+    assert params.path(category="") == "/?q=lamp&price=100-&stock=yes"
+    with pytest.raises(InvalidInputError):
+        SearchParams({"price": "-"}).to_query(20)
+
+
+@pytest.mark.parametrize(
+    ("tax_fields", "minor"),
+    [
+        ({}, 645),
+        ({"tax_bp": 1_900}, 645),  # tax is added only if the listing says it is excluded
+        ({"tax_bp": 1_900, "tax_included": True}, 645),
+        ({"tax_bp": 1_900, "tax_included": False}, 768),
+    ],
+)
+def test_offers_are_compared_by_gross_price(tax_fields: dict[str, Any], minor: int) -> None:
+    assert get_gross_price_minor({"price": {"minor": 645}, **tax_fields}) == minor
+
+
+def marker(name: str, place: dict[str, int]) -> MapMarker:
+    return MapMarker(name, f"/members/{name}", **place)
+
+
+def test_map_is_north_up_with_separated_labels() -> None:
+    assert (
+        member_map_filters.layout_map([])
+        is member_map_filters.layout_map([marker("a", NORTH), marker("c", NORTH)])
+        is None
+    )
+    member_map = member_map_filters.layout_map([marker("a", SOUTH), marker("b", NORTH), marker("c", NORTH)])
+    assert member_map is not None
+    north, other, south = member_map.spots
+    assert (north.name, other.name, south.name) == ("b", "c", "a")
+    assert north.y < other.y < south.y
+    assert 0 < member_map.bar <= member_map_filters.WIDTH // 4
+    assert member_map.bar_m in (1_000, 2_000, 5_000)

@@ -1,0 +1,226 @@
+"""Shopping list and route plan pages. A guest's list is never stored on the server."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator
+from pathlib import Path
+from unittest.mock import Mock
+from urllib.parse import parse_qsl
+
+import aiohttp
+import pytest
+
+from coopnode.catalog.queries import CatalogReader
+from coopnode.shopping import models as shopping_models
+from coopnode.shopping.models import ShoppingList
+from coopnode.shopping.planner.cp_sat import is_solver_available
+from coopnode.web.services import shopping
+from coopnode.web.shop import trips
+from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.harness import HttpResponse, RunningNode, running_node
+from tests.unit.web.shop.test_catalog import HtmlPage, parse_page
+
+SHOPPING_LIST = "2 kg wheat flour\nM8x40 bolts x 60\nprinter toner"
+
+
+@pytest.fixture
+async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
+    coop = create_default_coop(tmp_path)
+    async with running_node(coop.shops[0]) as node:
+        yield node
+    coop.close()
+
+
+async def post_list(shop: RunningNode, path: str = "/list", **fields: str) -> HttpResponse:
+    return await shop.request("POST", path, data=fields)
+
+
+def encoded_list(page: HtmlPage) -> str:
+    """Return the encoded list from the page's hidden field."""
+    return next(str(field["value"]) for tag, field in page.tags if tag == "input" and field.get("name") == "list")
+
+
+def checkbox_values(page: HtmlPage, name: str, *, ticked: bool = False) -> list[str]:
+    boxes = [field for tag, field in page.tags if tag == "input" and field.get("name") == name]
+    return [str(field["value"]) for field in boxes if not ticked or "checked" in field]
+
+
+async def test_list_is_matched_line_by_line(shop: RunningNode) -> None:
+    page = parse_page(await post_list(shop, text=SHOPPING_LIST))
+    assert "2 of 3 things found" in page.text
+    assert "about €14.18" in page.text, "two bags of flour and two boxes of bolts"
+    assert "Hexagon bolt M8 x 40, box of 50" in page.text
+    assert "Nobody has this now" in page.text
+    assert shopping_models.decode_list_link(encoded_list(page)) == ShoppingList(SHOPPING_LIST)
+
+
+async def test_selection_is_kept_with_the_list(shop: RunningNode) -> None:
+    page = parse_page(await post_list(shop, text=SHOPPING_LIST))
+    shown, ticked = checkbox_values(page, "take0"), checkbox_values(page, "take0", ticked=True)
+    assert len(ticked) == 2, "the large bag is too much"
+    last = shown[-1]
+    fields = {"shown0": " ".join(shown), "ticked0": " ".join(ticked), "take0": last}
+    chosen = parse_page(await post_list(shop, list=encoded_list(page), **fields))
+    assert checkbox_values(chosen, "take0", ticked=True) == [last]
+    again = parse_page(await post_list(shop, list=encoded_list(chosen), text="milk\n1 kg wheat flour"))
+    assert checkbox_values(again, "take1", ticked=True) == [last], "it holds for another list as well"
+    assert "€25.00" in again.text
+
+
+async def test_unchanged_selection_is_not_saved(shop: RunningNode) -> None:
+    page = parse_page(await post_list(shop, text=SHOPPING_LIST))
+    ticked = " ".join(checkbox_values(page, "take0", ticked=True))
+    fields = {"shown0": " ".join(checkbox_values(page, "take0")), "ticked0": ticked, "take0": ticked}
+    assert (
+        shopping_models.decode_list_link(
+            encoded_list(parse_page(await post_list(shop, list=encoded_list(page), **fields)))
+        ).preferences
+        == {}
+    )
+
+
+async def test_selecting_all_clears_the_selection(shop: RunningNode) -> None:
+    page = parse_page(await post_list(shop, text=SHOPPING_LIST))
+    shown = " ".join(checkbox_values(page, "take0"))
+    first = shown.split()[0]
+    pinned = parse_page(await post_list(shop, list=encoded_list(page), shown0=shown, ticked0=shown, take0=first))
+    assert len(shopping_models.decode_list_link(encoded_list(pinned)).preferences) == 1
+    free = parse_page(await post_list(shop, list=encoded_list(pinned), shown0=shown, ticked0=first, take0=shown))
+    assert shopping_models.decode_list_link(encoded_list(free)).preferences == {}
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "cp1252"])
+async def test_list_can_be_uploaded_as_a_file(shop: RunningNode, encoding: str) -> None:
+    form = aiohttp.FormData({"text": ""})
+    form.add_field("file", "2 kg wheat flour\ncrème brûlée".encode(encoding), filename="list.txt")
+    page = parse_page(await shop.request("POST", "/list", data=form))
+    assert "1 of 2 things found" in page.text
+    assert "crème brûlée" in page.text
+
+
+async def test_invalid_list_shows_form_error(shop: RunningNode) -> None:
+    assert "Write down what you need" in parse_page(await post_list(shop, text=" "), 400).text
+    assert "damaged" in parse_page(await post_list(shop, list="x"), 400).text
+    page = parse_page(await post_list(shop, text="milk\n" * 101), 400)
+    assert "at most 100 things" in page.text
+    assert "milk\nmilk" in (await post_list(shop, text="milk\n" * 101)).text, "what was typed is not lost"
+
+
+async def test_list_does_not_leak_into_urls_or_files(shop: RunningNode) -> None:
+    response = await post_list(shop, text="7 purple wombats")
+    page = parse_page(response)
+    for address in (
+        *page.attribute_values("a", "href"),
+        *page.attribute_values("form", "action"),
+        *page.attribute_values("link", "href"),
+    ):
+        assert "wombat" not in address.partition("#")[0]
+        assert encoded_list(page) not in address.partition("#")[0]
+    links = [href for href in page.attribute_values("a", "href") if re.match(r"/list#[\w-]+$", href)]
+    assert [shopping_models.decode_list_link(href.partition("#")[2]).text for href in links] == ["7 purple wombats"]
+    folder = shop.node.context.data_dir.path
+    assert not [path for path in folder.rglob("*") if path.is_file() and b"wombat" in path.read_bytes()]
+    assert response.headers["Cache-Control"] == "private, no-cache"
+
+
+async def test_partial_replica_does_not_forward_list_searches(
+    shop: RunningNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    original = CatalogReader.get_coverage
+    monkeypatch.setattr(CatalogReader, "get_coverage", lambda shelf: original(shelf) | {"not_kept": 1})
+    forwarded: list[str] = []
+    monkeypatch.setattr(type(shop.node.forwarder), "search", lambda _, text, *_more: forwarded.append(text))
+    page = parse_page(await post_list(shop, text=SHOPPING_LIST))
+    assert "Not found here" in page.text
+    assert "/?q=printer+toner" in page.attribute_values("a", "href")
+    assert not forwarded, "nobody is told before the buyer wants it"
+
+
+async def test_member_is_not_offered_its_own_shop(shop: RunningNode) -> None:
+    """The member's flour is the cheapest, so guests are offered it."""
+    own_path, member = f"/members/{shop.node.context.member_id.hex()}", await log_in_admin(shop)
+    for path in ("/list", "/list/plan"):
+        fields = {**TRIP, "text": "1 kg wheat flour"}
+        assert own_path in parse_page(await post_list(shop, path, **fields)).attribute_values("a", "href")
+        page = parse_page(await member.post_form(path, **fields))
+        assert own_path not in page.attribute_values("a", "href")
+        assert "Corner Shop" in page.text
+
+
+# Route plans
+
+
+TRIP = {"text": SHOPPING_LIST, "near": "47.005, 8.305", "leave": "2027-03-12T09:00"}
+
+
+async def test_plan_modes_are_compared(shop: RunningNode) -> None:
+    page = parse_page(await post_list(shop, "/list/plan", **TRIP))
+    assert "2 stops" in page.text
+    assert "€14.38 for 2 of 3 things" in page.text, "the dearer flour lies on the way"
+    for mode in ("Best mix", "Cheapest", "All delivered"):
+        assert mode in page.text
+    assert "not possible" in page.text, "nobody here delivers"
+    assert {"#stop0", "#stop1", "#start"} <= set(page.attribute_values("a", "href")), "on the map"
+    assert [href for href in page.attribute_values("a", "href") if href.startswith("geo:47.")]
+    assert "printer toner" in page.text
+    fewer = parse_page(await post_list(shop, "/list/plan", **TRIP, stops="1", mode="cheapest"))
+    assert "1 stop, " in fewer.text
+
+
+@pytest.mark.skipif(not is_solver_available(), reason="OR-Tools is not installed: pip install 'coopnode[planner]'")
+async def test_guest_can_request_an_optimality_check(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(trips, "GUEST_SOLVER_S", 20)
+    first = await post_list(shop, "/list/plan", **TRIP)
+    assert "Is this the best plan?" in parse_page(first).text
+    assert "Proven" not in first.text
+    page = parse_page(await post_list(shop, "/list/plan", **TRIP, prove="1"))
+    assert "Proven: no plan is better." in page.text
+    assert "Is this the best plan?" not in page.text, "it has been answered"
+    (link,) = (href for href in page.attribute_values("a", "href") if href.startswith("/list/plan#"))
+    assert "prove=1" in link, "on the phone it is the same plan"
+
+
+async def test_missing_solver_is_reported(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(trips, "GUEST_SOLVER_S", 1)
+    monkeypatch.setattr(shopping, "is_solver_available", lambda: False)
+    page = parse_page(await post_list(shop, "/list/plan", **TRIP, prove="1"))
+    assert "Only a solver could prove that nothing is; this node has none." in page.text
+
+
+def test_budget_is_in_major_currency_units() -> None:
+    form = trips.TripForm({"budget": "5000"}, ())
+    assert [form.to_trip(Mock(), currency).budget_minor for currency in ("EUR", "JPY")] == [500_000, 5_000]
+
+
+async def test_plan_exports_as_gpx_and_icalendar(shop: RunningNode) -> None:
+    route = await post_list(shop, "/list/shopping.gpx", **TRIP)
+    assert (route.status, route.headers["Content-Type"]) == (200, "application/gpx+xml; charset=utf-8")
+    assert "<name>1. " in route.text
+    dates = await post_list(shop, "/list/shopping.ics", **TRIP)
+    assert dates.text.count("BEGIN:VEVENT") == 2
+    assert "DTSTART:20270312T09" in dates.text
+
+
+async def test_plan_link_reproduces_the_plan(shop: RunningNode) -> None:
+    page = parse_page(await post_list(shop, "/list/plan", **TRIP, by="bike"))
+    (link,) = (href for href in page.attribute_values("a", "href") if href.startswith("/list/plan#"))
+    text, _, fields = link.partition("#")[2].partition("?")
+    again = await post_list(shop, "/list/plan", list=text, **dict(parse_qsl(fields)))
+    assert parse_page(again).text == page.text
+    assert "Bring your shopping list" in parse_page(await shop.get("/list/plan")).text, "a script sends the rest"
+
+
+@pytest.mark.parametrize(
+    ("field", "expected"),
+    [
+        ({"near": "Atlantis"}, "No member says that it is in “Atlantis”"),
+        ({"leave": "soon"}, "like this: 2027"),
+        ({"stops": "few"}, "whole numbers"),
+        ({"km": "0"}, "whole numbers"),
+        ({"text": " "}, "Write down what you need"),
+    ],
+)
+async def test_invalid_trip_shows_form_error(shop: RunningNode, field: dict[str, str], expected: str) -> None:
+    assert expected in parse_page(await post_list(shop, "/list/plan", **TRIP | field), 400).text

@@ -1,0 +1,240 @@
+"""Storefront pages: browsing, buying, curating and licensing."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import AsyncIterator
+from io import BytesIO
+from pathlib import Path
+
+import aiohttp
+import pytest
+from PIL import Image
+
+from coopnode.sales.orders import operations as order_operations
+from coopnode.sales.storefronts import earnings, licenses, sections
+from coopnode.sales.storefronts import operations as storefront_operations
+from coopnode.storage.tables.storefronts import LicenseRequestRow
+from coopnode.web.rendering import colors
+from coopnode.web.services import checkout
+from tests.unit.shopping.builders import create_default_coop
+from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
+from tests.unit.web.guest_browser import GuestBrowser, hidden_fields, member_ids
+from tests.unit.web.harness import LocalCoop, RunningNode, running_node
+from tests.unit.web.shop.test_catalog import parse_page
+
+MILL, HARDWARE, CORNER = "The Mill", "Bolts and More", "Corner Shop"
+
+
+@pytest.fixture
+def coop(tmp_path: Path) -> LocalCoop:
+    """The mill and the corner shop license their products to all members; the corner shop features the mill's flour."""
+    coop = create_default_coop(tmp_path)
+    mill, _, corner = coop.shops
+    for shop in (mill, corner):
+        shop.run_operation(licenses.grant_license, said={"commission_bp": 1_000})
+    coop.sync()
+    corner.run_operation(
+        storefront_operations.set_storefront, name="Good things", text="Found for you.", colour="#ffee00"
+    )
+    corner.run_operation(sections.set_section, front="good-things", name="Baking", text="Begin here.", together=True)
+    for sku, quantity in (("w1", 2), ("w500", 1)):
+        fields = {"front": "good-things", "section": "Baking", "member": MILL, "sku": sku, "packs": quantity}
+        corner.run_operation(sections.add_section_item, **fields, text="Stone ground")
+    corner.run_operation(sections.set_section, front="good-things", name="Beside", of=[MILL, "w1"], goes="instead")
+    corner.run_operation(sections.add_section_item, front="good-things", section="Beside", member=MILL, sku="w500")
+    coop.sync()
+    return coop
+
+
+@pytest.fixture
+async def mill(coop: LocalCoop, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[RunningNode]:
+    """The mill's node; the other two nodes are offline."""
+    monkeypatch.setattr(checkout, "SELLER_WAIT_MS", 0)
+    async with running_node(coop.shops[0]) as node:
+        yield node
+    coop.close()
+
+
+@pytest.fixture
+async def member(mill: RunningNode) -> AdminSession:
+    return await log_in_admin(mill)
+
+
+async def test_any_node_serves_a_storefront_with_live_prices(mill: RunningNode) -> None:
+    member = await member_ids(mill)
+    path = f"/shop/{member[CORNER]}/good-things"
+    page = parse_page(await mill.get(path))
+    for expected in ("Found for you.", "Begin here.", "Wheat flour, 1 kg", "€1.60", "Stone ground", "sold by The Mill"):
+        assert expected in page.text
+    assert "Or instead: " in page.text
+    assert "2 into the basket" in page.text
+    assert "/look/ffee00.css" in page.attribute_values("link", "href")
+    assert "/votes" not in page.attribute_values("a", "href"), "the co-op's frame is not around it"
+    assert "1 article for “stone 1 kg”" in parse_page(await mill.get(f"{path}?q=stone+1+kg")).text
+    assert path in parse_page(await mill.get(f"/members/{member[CORNER]}")).attribute_values("a", "href")
+    assert "no such shop" in parse_page(await mill.get(f"/shop/{member[CORNER]}/other"), 404).text
+    assert "no such shop" in parse_page(await mill.get("/shop/good-things"), 404).text, "it is another member's"
+
+
+async def test_revoked_license_removes_products_immediately(mill: RunningNode) -> None:
+    path = f"/shop/{(await member_ids(mill))[CORNER]}/good-things"
+    assert "Wheat flour" in (await mill.get(path)).text
+    await mill.perform(licenses.revoke_license, name="all members")
+    assert "Wheat flour" not in (await mill.get(path)).text
+
+
+async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
+    guest, member = GuestBrowser(mill), await member_ids(mill)
+    path = f"/shop/{member[CORNER]}/good-things"
+    via = hidden_fields(await guest.page(path))["via"]
+    response = await guest.post("/basket", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
+    assert path in (await guest.page(response.headers["Location"])).attribute_values("a", "href"), (
+        "the way back leads to it"
+    )
+    await guest.add_to_cart((member[MILL], "w500", 1))
+    assert (await guest.check_out()).status == 303
+    (order,) = (await mill.perform(order_operations.list_orders, side="seller"))["orders"]
+    assert order["status"] == "accepted"
+    (row,) = (await mill.perform(earnings.list_commissions))["owed"]
+    assert (row["member_name"], row["coming"]["minor"] > 0) == (CORNER, True)
+
+
+@pytest.mark.parametrize("via", ["", "x", "00:corner", f"{'0' * 40}:", f"{'0' * 40}:{'x' * 97}", f"{'0' * 40}:a\x07"])
+async def test_invalid_referrer_does_not_block_the_cart(mill: RunningNode, via: str) -> None:
+    guest, member = GuestBrowser(mill), await member_ids(mill)
+    await guest.post("/basket", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
+    assert [item.sku for item in guest.cart.items] == ["w1"]
+    assert not guest.cart.referrals
+
+
+async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSession) -> None:
+    corner = (await member_ids(mill))[CORNER]
+    opened = await member.post_form("/own/storefront", front_name="Mill Lane", front_text="Our street.")
+    assert opened.headers["Location"] == "/shop/mill-lane"
+    form = parse_page(await member.get(f"/own/shops/goods?member={corner}&sku=tin"))
+    assert "You get 10 % of the price" in form.text
+    item_form = {
+        "member": corner,
+        "sku": "tin",
+        "place": "mill-lane/",
+        "new": "Neighbours",
+        "text": "So good",
+        "packs": "3",
+    }
+    assert (await member.post_form("/own/shops/goods", **item_form)).headers[
+        "Location"
+    ] == "/own/shops/mill-lane?done=shown"
+    assert "So good" in parse_page(await mill.get("/shop/mill-lane")).text
+    assert (
+        "whole number"
+        in parse_page(await member.post_form("/own/shops/goods", **item_form | {"packs": "some"}), 400).text
+    )
+    edit_path = "/own/shops/mill-lane"
+    fields = {"section": "neighbours", "name": "Next door", "position": "1"}
+    assert (await member.post_form(edit_path, **fields)).status == 303
+    assert "Next door" in parse_page(await member.get(edit_path)).text
+    assert "whole number" in parse_page(await member.post_form(edit_path, **fields | {"position": "first"}), 400).text
+    assert (await member.post_form(edit_path, section="neighbours", take=f"{corner}:tin")).status == 303
+    assert "So good" not in parse_page(await mill.get("/shop/mill-lane")).text
+    assert (await member.post_form(edit_path, section="neighbours", remove="1")).status == 303
+    colored = {"front_key": "mill-lane", "front_name": "Mill Lane", "front_colour": "#123456"}
+    assert (await member.post_form("/own/storefront", **colored, front_tinted="1")).status == 303
+    assert "/look/123456.css" in (await mill.get("/shop/mill-lane")).text
+    assert (await member.post_form("/own/storefront", **colored)).status == 303
+    assert "/look/" not in (await mill.get("/shop/mill-lane")).text
+
+
+async def test_storefront_api(mill: RunningNode) -> None:
+    member = await member_ids(mill)
+    (storefront,) = (await mill.json(f"/api/v1/storefronts/{member[CORNER]}"))["storefronts"]
+    assert (storefront["key"], storefront["colour"]) == ("good-things", "ffee00")
+    detail = await mill.json(f"/api/v1/storefronts/{member[CORNER]}/good-things")
+    assert [(section["name"], section["goes"]) for section in detail["sections"]] == [
+        ("Baking", ""),
+        ("Beside", "instead"),
+    ]
+    item = detail["sections"][0]["articles"][0]
+    assert (item["listing"]["sku"], item["packs"], item["words"]) == ("w1", 2, "Stone ground")
+    assert (await mill.get(f"/api/v1/storefronts/{member[CORNER]}/none")).status == 404
+
+
+async def test_storefront_logo_upload_and_removal(mill: RunningNode, member: AdminSession) -> None:
+    await member.post_form("/own/storefront", front_name="Mill Lane", front_text="Ours")
+    png = BytesIO()
+    Image.new("RGB", (400, 100), "red").save(png, "PNG")
+    form = aiohttp.FormData({"form": member.form, "sku": "mill-lane"})
+    form.add_field("file", png.getvalue(), filename="logo.png")
+    headers = {"Origin": mill.url, "Sec-Fetch-Site": "same-origin", "Cookie": member.cookie}
+    assert (await mill.request("POST", "/own/shops/logo", data=form, headers=headers)).status == 303
+    page = parse_page(await mill.get("/shop/mill-lane"))
+    assert "Ours" in page.text, "all else stays"
+    (address,) = {src for src in page.attribute_values("img", "src") if "/logo?" in src}
+    async with mill.client.get(mill.url + address) as response:
+        assert (response.status, response.content_type) == (200, "image/webp")
+    plain = {"front_key": "mill-lane", "front_name": "Mill Lane", "front_plain": "1"}
+    assert (await member.post_form("/own/storefront", **plain)).status == 303
+    assert (await mill.get(address)).status == 404
+
+
+async def test_seller_sees_license_requests(mill: RunningNode, member: AdminSession) -> None:
+    corner = bytes.fromhex((await member_ids(mill))[CORNER])
+    request = LicenseRequestRow(mill.node.context.member_id, corner, bytes(16), "good-things", "Yours?", 1)
+    await mill.node.write(lambda tables: tables.storefronts.save_license_request(request))
+    assert "1 member wants to show your goods" in parse_page(await member.get("/own")).text
+    assert "Yours?" in parse_page(await member.get("/own/shops")).text
+    assert (await member.post_form("/own/shops/licence", members=CORNER, commission="5")).status == 303
+    assert "wants to show your goods" not in parse_page(await member.get("/own")).text
+
+
+async def test_member_requests_a_license(mill: RunningNode, member: AdminSession) -> None:
+    hardware = (await member_ids(mill))[HARDWARE]
+    path = f"/own/shops/goods?member={hardware}&sku=soap"
+    assert "has to agree" in parse_page(await member.get(path)).text
+    request_form = {"member": hardware, "sku": "soap", "text": "For our readers"}
+    assert (
+        "Open a storefront first"
+        in parse_page(await member.post_form("/own/shops/licence/ask", **request_form), 400).text
+    )
+    await member.post_form("/own/storefront", front_name="Mill Lane")
+    assert (await member.post_form("/own/shops/licence/ask", **request_form)).status == 303
+    assert "You have asked Bolts and More" in parse_page(await member.get(path)).text
+    assert "has not answered yet" in parse_page(await member.get("/own/shops")).text
+
+
+async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSession) -> None:
+    path = "/own/shops/licence"
+    license_form = {
+        "members": f"{CORNER}, Bolts",
+        "commission": "7.5",
+        "category": "Food > Bread",
+        "until": "2099-12-31",
+    }
+    assert (await member.post_form(path, **license_form, countries="ch", tag="organic", name="Bakers")).status == 303
+    text = parse_page(await member.get("/own/shops")).text
+    for expected in ("Bakers", "7.5 % for the storefront", "Food › Bread", "CH", "organic", "31 Dec 2099"):
+        assert expected in text
+    for field, sentence in (
+        ("commission", "is not a percentage"),
+        ("until", "Write the day"),
+        ("members", "Nobody is"),
+    ):
+        assert sentence in parse_page(await member.post_form(path, **license_form | {field: "xyz"}), 400).text
+    assert (await member.post_form(f"{path}/revoke", name="Bakers")).status == 303
+    assert "Bakers" not in parse_page(await member.get("/own/shops")).text
+
+
+@pytest.mark.parametrize("color", [0x000000, 0xFFFFFF, 0xFFEE00, 0x12654A, 0x808080, 0xFF0000, 0x0000FF])
+def test_any_theme_color_has_sufficient_contrast(color: int) -> None:
+    shades = [
+        bytes.fromhex(digits)
+        for digits in re.findall("--(?:accent|soft): #([0-9a-f]{6})", colors.build_theme_css(color))
+    ]
+    for (accent, soft), background in ((shades[:2], colors.LIGHT_BACKGROUND), (shades[2:], colors.DARK_BACKGROUND)):
+        assert colors.contrast_ratio(accent, background) >= 4.5
+        assert colors.contrast_ratio(accent, soft) >= 4.5
+
+
+async def test_invalid_theme_color_is_not_found(mill: RunningNode) -> None:
+    assert (await mill.get("/look/12654a.css")).headers["Content-Type"].startswith("text/css")
+    assert (await mill.get("/look/green.css")).status == 404

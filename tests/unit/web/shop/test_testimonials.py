@@ -1,0 +1,66 @@
+"""Testimonials on the member page, in the API and in the admin pages."""
+
+from __future__ import annotations
+
+from coopnode.goal_rooms import testimonial_operations
+from tests.support.members import InMemoryCoop
+from tests.unit.goal_rooms.room_environment import GOAL, create_environment
+from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
+from tests.unit.web.admin.test_admin_pages import log_in_admin
+from tests.unit.web.harness import MemberNode, running_node
+from tests.unit.web.shop.test_catalog import HOSTILE_TEXT, parse_page
+
+
+async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
+    net.create_coop("anna", "bert")
+    for name in ("anna", "bert"):
+        net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
+    anna = net["anna"].member_id.hex()
+    measures = [
+        ["Energy", "kWh", "5200.5", "2600", "2500"],
+        ["Noise", "dB", None, "30", None],
+        ["Ok", "", "1", "2", "2"],
+    ]
+    async with running_node(MemberNode(net["anna"].context, net["anna"].lock)) as node:
+        plain = parse_page(await node.get(f"/members/{anna}"))
+        assert "What buyers say" not in plain.text
+        await node.publish(
+            make_testimonial_record(
+                sign_testimonial(net, "bert", "anna", goal="Save", text=HOSTILE_TEXT, measures=measures, minutes=90)
+            ),
+            make_testimonial_record(
+                sign_testimonial(net, "bert", "anna", goal="Bake", result="partly", seat=3, minutes=30)
+            ),
+            make_testimonial_record(sign_testimonial(net, "bert", "anna", goal="Sleep", result="not_reached")),
+            make_testimonial_record(sign_testimonial(net, "bert", "anna", by="anna", goal="Forged")),
+        )
+        page = parse_page(await node.get(f"/members/{anna}"))
+        for text in ("What buyers say", "Hours of help: 2", "5,200.5 → 2,500 kWh", "(agreed: 2,600)", "not measured"):
+            assert text in page.text
+        assert ("A guest of bert" in page.text, "Forged" in page.text, "script" in page.text) == (True, False, True)
+        member = await node.json(f"/api/v1/members/{anna}")
+        assert (len(member["references"]), member["help_minutes"]) == (3, 120)
+        proof = f"/api/v1/proof/reference/{anna}/{member['references'][0]['key']}"
+        assert any(attributes.get("href") == proof for _, attributes in page.tags)
+        assert (await node.get(proof)).status == 200
+        assert (await node.get(f"/api/v1/proof/reference/{anna}/{'0' * 16}")).status == 404
+
+
+async def test_member_publishes_and_hides_testimonials(net: InMemoryCoop) -> None:
+    scenario = create_environment(net.path / "house", "bakery", "solar")
+    room = scenario.open_room("bakery", "solar", goal=GOAL)
+    scenario.perform("bakery", room, "close", {"result": "reached", "why": "it works"})
+    key = scenario.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")[
+        "reference"
+    ]["key"]
+    solar = scenario.net["solar"]
+    async with running_node(MemberNode(solar.context, solar.lock)) as node:
+        member = await log_in_admin(node)
+        assert "Show to everybody" in parse_page(await member.get("/own/profile")).text
+        response = await member.post_form("/own/references", key=key)
+        assert (response.status, response.headers["Location"]) == (303, "/own/profile?done=saved")
+        assert "everybody reads it" in parse_page(await member.get("/own/profile")).text
+        assert (await member.post_form("/own/references/hide", key=key)).status == 303
+        assert "Show to everybody" in parse_page(await member.get("/own/profile")).text
+        assert (await member.post_form("/own/references", key="00")).status == 404
+    scenario.net["bakery"].close()

@@ -1,0 +1,88 @@
+"""Socket activation and the guarded listening socket."""
+
+from __future__ import annotations
+
+import os
+import socket
+
+import pytest
+
+from coopnode.common.errors import NodeError
+from coopnode.web import listener
+
+
+def pass_socket(patch: pytest.MonkeyPatch, sock: socket.socket, name: str = "coopnode.socket", pid: int = 0) -> None:
+    """Pass a socket to this process as systemd does."""
+    patch.setattr(listener, "LISTEN_FDS_START", sock.detach())
+    patch.setenv("LISTEN_PID", str(pid or os.getpid()))
+    patch.setenv("LISTEN_FDS", "1")
+    patch.setenv("LISTEN_FDNAMES", name)
+
+
+@pytest.mark.parametrize("name", ["coopnode.socket", listener.RESTART_FD_NAME])
+def test_inherited_socket_is_adopted_once(monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+    free = socket.create_server(("127.0.0.1", 0))
+    port = free.getsockname()[1]
+    pass_socket(monkeypatch, free, name)
+    (taken,) = listener._get_inherited_sockets("127.0.0.1", 0)
+    with taken:
+        assert taken.getsockname()[1] == port
+        assert not taken.get_inheritable()
+    assert listener._get_inherited_sockets("127.0.0.1", 0) == []
+    assert "LISTEN_FDS" not in os.environ, "what the node starts has sockets of its own"
+
+
+def test_socket_for_another_process_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        pass_socket(monkeypatch, other.dup(), pid=1)
+        assert listener._get_inherited_sockets("127.0.0.1", 0) == []
+        os.close(listener.LISTEN_FDS_START)
+
+
+def test_socket_is_not_reused_after_address_change(monkeypatch: pytest.MonkeyPatch) -> None:
+    for host, port in (("127.0.0.1", 1), ("127.0.0.2", 0), ("no such host", 0)):
+        pass_socket(monkeypatch, socket.create_server(("127.0.0.1", 0)), listener.RESTART_FD_NAME)
+        assert listener._get_inherited_sockets(host, port) == []
+
+
+def test_non_tcp_socket_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
+    pass_socket(monkeypatch, socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
+    with pytest.raises(NodeError, match="see ListenStream"):
+        listener._get_inherited_sockets("127.0.0.1", 0)
+
+
+def _connect(port: socket.socket) -> socket.socket:
+    return socket.create_connection(port.getsockname(), 5)
+
+
+def test_refused_client_is_closed_before_reading() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as plain:
+        port = listener.FilteringSocket(fileno=plain.detach())
+    checked: list[str] = []
+
+    def admit(address: str) -> bool:
+        checked.append(address)
+        return len(checked) > 2
+
+    port.admit = admit
+    with port, _connect(port) as first, _connect(port) as second, _connect(port) as third:
+        port.setblocking(False)
+        accepted, address = port.accept()
+        with accepted:
+            assert address == third.getsockname()
+            assert [client.recv(1) for client in (first, second)] == [b"", b""]
+        assert checked == ["127.0.0.1"] * 3
+        with pytest.raises(BlockingIOError):
+            port.accept()
+
+
+def test_accept_yields_between_batches(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(listener, "MAX_ACCEPTS_PER_TICK", 1)
+    with socket.create_server(("127.0.0.1", 0)) as plain:
+        port = listener.FilteringSocket(fileno=plain.detach())
+    with port, _connect(port), _connect(port):
+        port.setblocking(False)
+        port.accept()[0].close()
+        with pytest.raises(BlockingIOError):
+            port.accept()
+        port.accept()[0].close()
