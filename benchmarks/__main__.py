@@ -43,14 +43,14 @@ def benchmark_replication(count: int) -> Iterator[BenchmarkResult]:
     yield BenchmarkResult(
         "cold replication", count / replicated["seconds"], "listings/s", baseline, baseline_label, params
     )
-    yield BenchmarkResult("  verified and durable after", replicated["stored_seconds"], "s", None, "", params)
-    yield BenchmarkResult("  searchable after", replicated["seconds"], "s", None, "", params)
+    yield BenchmarkResult("  time until verified and durable", replicated["stored_seconds"], "s", None, "", params)
+    yield BenchmarkResult("  time until searchable", replicated["seconds"], "s", None, "", params)
     yield BenchmarkResult("  on the wire", replicated["wire_bytes"] / count, "bytes/listing", None, "", params)
     yield BenchmarkResult("  on disk", replicated["disk_bytes"] / count, "bytes/listing", None, "", params)
-    yield BenchmarkResult("  receiver's peak memory", replicated["memory_mb"], "MB", None, "", params)
-    yield BenchmarkResult("  sender's peak memory", served["memory_mb"], "MB", None, "", params)
+    yield BenchmarkResult("  receiver peak memory", replicated["memory_mb"], "MB", None, "", params)
+    yield BenchmarkResult("  sender peak memory", served["memory_mb"], "MB", None, "", params)
     yield BenchmarkResult(
-        "  receiver's processor time", replicated["cpu_seconds"] / count * 1e6, "us/listing", None, "", params
+        "  receiver CPU time", replicated["cpu_seconds"] / count * 1e6, "us/listing", None, "", params
     )
 
 
@@ -66,11 +66,9 @@ def benchmark_replication_scaling(counts: Sequence[int]) -> Iterator[BenchmarkRe
             "cold replication", cost_us, "us/listing", baseline, f"at {counts[0]:,}" if baseline else "", params
         )
         yield BenchmarkResult("  on the wire", replicated["wire_bytes"] / count, "bytes/listing", None, "", params)
-        yield BenchmarkResult("  receiver's peak memory", replicated["memory_mb"], "MB", None, "", params)
-        yield BenchmarkResult("  sender's memory while serving", served["serving_mb"], "MB", None, "", params)
-        yield BenchmarkResult(
-            "  sender's peak memory, its import included", served["memory_mb"], "MB", None, "", params
-        )
+        yield BenchmarkResult("  receiver peak memory", replicated["memory_mb"], "MB", None, "", params)
+        yield BenchmarkResult("  sender memory while serving", served["serving_mb"], "MB", None, "", params)
+        yield BenchmarkResult("  sender peak memory, including import", served["memory_mb"], "MB", None, "", params)
         baseline = baseline or cost_us
 
 
@@ -80,19 +78,24 @@ def benchmark_slow_receiver(count: int) -> Iterator[BenchmarkResult]:
     params = {"listings": count, "load": round(os.getloadavg()[0], 1)}
     seconds, baseline = throttled["replicated"]["seconds"], fast["replicated"]["seconds"]
     yield BenchmarkResult(
-        "replication to a slow receiver", seconds, "s", baseline, "s to one that is not held up", params
+        "replication to a slow receiver", seconds, "s", baseline, "s to an unthrottled receiver", params
     )
     yield BenchmarkResult(
-        "  listings found there", throttled["replicated"]["found"], "listings", float(count), "sent", params
+        "  listings searchable at the receiver",
+        throttled["replicated"]["found"],
+        "listings",
+        float(count),
+        "sent",
+        params,
     )
     memory_growth_mb = [report["served"]["serving_mb"] - report["served"]["resting_mb"] for report in (throttled, fast)]
     yield BenchmarkResult(
-        "  sender's memory rises by",
+        "  sender memory growth",
         memory_growth_mb[0],
         "MB",
         None,
         "",
-        {**params, "with a quick one": round(memory_growth_mb[1])},
+        {**params, "with a fast receiver": round(memory_growth_mb[1])},
     )
 
 
@@ -141,19 +144,20 @@ def build_suites(
 def main() -> None:
     """Run the selected suites, print a table and write JSON results."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", action="append", help="a measurement by name; may be given more than once")
+    parser.add_argument("--only", action="append", help="name of a benchmark to run; can be repeated")
     parser.add_argument("--listings", type=int, default=100_000)
     parser.add_argument(
-        "--large", type=int, default=1_000_000, help="records in the large trie, and in the last step of `growth`"
+        "--large",
+        type=int,
+        default=1_000_000,
+        help="number of records in the large trie and in the last step of `growth`",
     )
-    parser.add_argument("--heads", type=int, default=10_000, help="heads in the frontier of `reconnect`")
-    parser.add_argument("--years", type=int, default=1, help="of the minute books in `minutes`")
+    parser.add_argument("--heads", type=int, default=10_000, help="number of heads in the frontier for `reconnect`")
+    parser.add_argument("--years", type=int, default=1, help="years of blocks to generate for `minutes`")
     parser.add_argument(
-        "--folder", type=Path, help="where `buyers` keeps the node that it has filled, for the next time"
+        "--folder", type=Path, help="directory in which `buyers` caches its populated node between runs"
     )
-    parser.add_argument(
-        "--workers", type=int, default=0, help="processes that answer beside the node's own in `buyers`"
-    )
+    parser.add_argument("--workers", type=int, default=0, help="number of worker processes for `buyers`")
     parser.add_argument("--out", type=Path, default=Path("build/bench"))
     arguments = parser.parse_args()
     suites = build_suites(
@@ -161,12 +165,12 @@ def main() -> None:
     )
     unknown = set(arguments.only or ()) - set(suites)
     if unknown:
-        parser.error(f"no such measurement: {', '.join(sorted(unknown))}; there are: {', '.join(suites)}")
+        parser.error(f"unknown benchmark: {', '.join(sorted(unknown))}; available: {', '.join(suites)}")
     all_figures: list[BenchmarkResult] = []
     for name, run in suites.items():
         if arguments.only and name not in arguments.only:
             continue
-        print(f"measuring {name} ...", file=sys.stderr, flush=True)
+        print(f"running {name} ...", file=sys.stderr, flush=True)
         figures: list[BenchmarkResult] = []
         for figure in run():
             figures.append(figure)

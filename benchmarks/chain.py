@@ -133,6 +133,6 @@ def benchmark_chain_verification(members: int, years: int) -> Iterator[Benchmark
     assert loaded.roster.state_hash == membership.roster.state_hash
     signatures = sum(len(blocks.decode_certificate(certificate).finals) + 1 for certificate in certificates)
     baseline = signatures / measure_bare_signature_rate(clock=time.process_time)
-    yield BenchmarkResult("checking a minute book", seconds, "s", baseline, "s for its pages' signatures alone", params)
+    yield BenchmarkResult("chain verification", seconds, "s", baseline, "s for the block signatures alone", params)
     yield BenchmarkResult("  bytes", sum(map(len, certificates)) / 1e6, "MB", None, "", params)
-    yield BenchmarkResult("  a node's start with it", start_seconds, "s", None, "", params)
+    yield BenchmarkResult("  node startup", start_seconds, "s", None, "", params)

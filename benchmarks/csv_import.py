@@ -43,14 +43,14 @@ def benchmark_csv_import(count: int) -> Iterator[BenchmarkResult]:
         params = {"rows": count, "bytes": path.stat().st_size}
         baseline = count / _measure_bare_import(path)
         baseline_label = "rows/s of bare csv and SQLite"
-        yield BenchmarkResult(
-            "import of a CSV file", count / first.cpu_seconds, "rows/s", baseline, baseline_label, params
-        )
+        yield BenchmarkResult("CSV import", count / first.cpu_seconds, "rows/s", baseline, baseline_label, params)
         yield BenchmarkResult(
             "  peak memory", first.memory_mb, "MB", small.memory_mb, "MB with a tenth of the rows", params
         )
-        yield BenchmarkResult("  the same with 1 % changed", count / reimport.cpu_seconds, "rows/s", None, "", params)
-        yield BenchmarkResult("  records sent then", reimport.output["said"], "records", count / 100, "changed", params)
+        yield BenchmarkResult("  reimport with 1 % changed", count / reimport.cpu_seconds, "rows/s", None, "", params)
+        yield BenchmarkResult(
+            "  records published by the reimport", reimport.output["said"], "records", count / 100, "changed", params
+        )
 
 
 def _import_twice(directory: Path, count: int) -> tuple[CommandResult, CommandResult, Path]:

@@ -25,7 +25,7 @@ from coopnode.common.data_dir import DataDirectory
 from tests.support.postgres import PostgresServer
 
 QUERY_COUNT = 100
-MIXED_LABEL = "all of these, mixed"
+MIXED_LABEL = "all queries, mixed"
 
 
 def benchmark_databases(count: int, directory: Path | None = None, workers: int = 0) -> Iterator[BenchmarkResult]:
@@ -53,7 +53,7 @@ def benchmark_raw_queries(server: PostgresServer, count: int) -> Iterator[Benchm
     chunk_ms = _mean_ms(
         lambda value: connection.execute("SELECT body FROM body WHERE id = $1", (value,)).rows, range(QUERY_COUNT)
     )
-    yield BenchmarkResult("a chunk of 200 kB from PostgreSQL", chunk_ms, "ms", None, "", {})
+    yield BenchmarkResult("read a 200 kB chunk from PostgreSQL", chunk_ms, "ms", None, "", {})
 
     generator = ListingGenerator(5)
     texts = [generator.random_words(25) for _ in range(count)]
@@ -77,7 +77,7 @@ def benchmark_raw_queries(server: PostgresServer, count: int) -> Iterator[Benchm
     searcher = index.searcher()
     tantivy_ms = _mean_ms(lambda value: searcher.search(index.parse_query(value, ["text"]), 20), words)
     yield BenchmarkResult(
-        "one word, ranked by PostgreSQL", postgres_ms, "ms", tantivy_ms, "ms by tantivy", {"listings": count}
+        "one word, ranked by PostgreSQL", postgres_ms, "ms", tantivy_ms, "ms with tantivy", {"listings": count}
     )
 
 
@@ -115,7 +115,7 @@ def _benchmark_search(server: PostgresServer, count: int, path: Path, workers: i
     rows, _ = migrate_database(data_dir, server.url(path), replace=True)
     params = {"rows": rows, "MB": round(size / 1e6)}
     yield BenchmarkResult(
-        "moving from SQLite to PostgreSQL, checked", time.perf_counter() - started, "s", None, "", params
+        "verified transfer from SQLite to PostgreSQL", time.perf_counter() - started, "s", None, "", params
     )
     for figure in _mixed_query_figures(count, path, workers):
         yield BenchmarkResult(

@@ -225,13 +225,13 @@ def benchmark_finality(sizes: tuple[int, ...] = (5, 50, 500, 5_000)) -> Iterator
     for members in sizes:
         seats = count_teller_seats(members, 7)
         cases: dict[str, tuple[Callable[[int], bool], bool]] = {
-            "all on": (lambda member: False, False),
-            "tellers in business hours": (lambda member: False, True),
-            "half of the others gone": (lambda member, seats=seats: member >= seats and member % 2 == 0, False),  # type: ignore[misc]
-            "f tellers gone": (lambda member, seats=seats: member < max_faulty(seats), False),  # type: ignore[misc]
+            "all online": (lambda member: False, False),
+            "tellers online in business hours": (lambda member: False, True),
+            "half of non-tellers offline": (lambda member, seats=seats: member >= seats and member % 2 == 0, False),  # type: ignore[misc]
+            "f tellers offline": (lambda member, seats=seats: member < max_faulty(seats), False),  # type: ignore[misc]
         }
         for case, (is_offline, business_hours) in cases.items():
-            if members == seats and case == "half of the others gone":
+            if members == seats and case == "half of non-tellers offline":
                 continue  # Every member is a teller.
             simulation = FinalitySimulation(members, is_offline, business_hours, seed=members)
             simulation.run(DECISIONS, 7 * HOUR_MS)
@@ -242,12 +242,12 @@ def benchmark_finality(sizes: tuple[int, ...] = (5, 50, 500, 5_000)) -> Iterator
                 "members": members,
                 "tellers": seats,
                 "p95": since_proposal[1],
-                "since it was wanted": since_submission[0],
-                "its p95": since_submission[1],
+                "p50 since submission": since_submission[0],
+                "p95 since submission": since_submission[1],
             }
-            baseline, baseline_label = simulation.network.median_broadcast_ms() / 1_000, "s for one word to reach all"
+            baseline, baseline_label = simulation.network.median_broadcast_ms() / 1_000, "s for one broadcast"
             yield BenchmarkResult(
-                f"official everywhere, {case}", since_proposal[0], "s", baseline, baseline_label, params
+                f"final on all nodes, {case}", since_proposal[0], "s", baseline, baseline_label, params
             )
 
 

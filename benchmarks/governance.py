@@ -29,7 +29,7 @@ def benchmark_voting(small_count: int = 50, large_count: int = 10_000) -> Iterat
     cost = voting.measure_poll(small_count)
     baseline, baseline_label = cost.size[voting.BALLOTS] / small_count, "for the ballot alone"
     yield BenchmarkResult(
-        "a vote, all included",
+        "total traffic per vote",
         cost.size.total() / small_count,
         "bytes",
         baseline,
@@ -40,17 +40,15 @@ def benchmark_voting(small_count: int = 50, large_count: int = 10_000) -> Iterat
     cost = voting.measure_poll(large_count)
     ballots = cost.size[voting.BALLOTS]
     params = {"ballots": large_count, **{name: size for name, size in cost.size.items() if name != voting.BALLOTS}}
-    yield BenchmarkResult(
-        "closing a poll: what travels", cost.size.total(), "bytes", ballots, "for the ballots", params
-    )
+    yield BenchmarkResult("traffic to close a poll", cost.size.total(), "bytes", ballots, "for the ballots", params)
     signature_s = large_count / measure_bare_signature_rate(clock=time.process_time)
     for name in (voting.TELLER, voting.NON_TELLER):
         receive_s, close_s = (cost.seconds[name, phase] for phase in (voting.RECEIVING, voting.CLOSING))
-        baseline_label = "s for the ballots' signatures"
+        baseline_label = "s for the ballot signatures"
         yield BenchmarkResult(
-            f"  a {name} takes in the ballots", receive_s, "s", signature_s, baseline_label, {"ballots": large_count}
+            f"  {name}: receive ballots", receive_s, "s", signature_s, baseline_label, {"ballots": large_count}
         )
-        yield BenchmarkResult(f"  a {name} closes and counts", close_s, "s", None, "", {"ballots": large_count})
+        yield BenchmarkResult(f"  {name}: close and tally", close_s, "s", None, "", {"ballots": large_count})
 
 
 def benchmark_idle_check(members: int = 1_000) -> Iterator[BenchmarkResult]:
@@ -62,7 +60,7 @@ def benchmark_idle_check(members: int = 1_000) -> Iterator[BenchmarkResult]:
         core, iterations = node.context, 500
         try:
             core.write(core.process_pending)
-            assert core.consensus_due_ms is None, "nothing wakes the node"
+            assert core.consensus_due_ms is None, "an idle node must not schedule a wake-up"
 
             def run_checks() -> None:
                 for _ in range(iterations):
@@ -77,6 +75,6 @@ def benchmark_idle_check(members: int = 1_000) -> Iterator[BenchmarkResult]:
                 for operation in (run_checks, run_empty_transactions)
             )
             baseline_label, params = "us for an empty transaction", {"members": members}
-            yield BenchmarkResult("a look with nothing to decide", value, "us", baseline, baseline_label, params)
+            yield BenchmarkResult("idle consensus check", value, "us", baseline, baseline_label, params)
         finally:
             node.close()

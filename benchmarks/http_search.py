@@ -143,19 +143,19 @@ def benchmark_http_search(
             for name, queries in build_query_mixes(generator, rng, words).items()
         }
         mixed = [generator.random_words(1) for _ in range(100)]
-        paths_by_mix["all of these, mixed"] = [
+        paths_by_mix["all queries, mixed"] = [
             build_search_path(query)
             for queries in build_query_mixes(generator, rng, mixed).values()
             for query in queries
         ]
-        rng.shuffle(paths_by_mix["all of these, mixed"])
+        rng.shuffle(paths_by_mix["all queries, mixed"])
         size = 0.0
         for name, paths in paths_by_mix.items():
-            for suffix in ("", ", asked again") if name.startswith("all") else ("",):
+            for suffix in ("", ", cached") if name.startswith("all") else ("",):
                 before = node.read_cpu_seconds()
                 latencies_ms, rate, size = asyncio.run(send_requests(url, paths, clients))
                 cpu_ms = (node.read_cpu_seconds() - before) / len(latencies_ms) * 1_000
-                figure_params = {**params, "cpu ms each": round(cpu_ms, 2), "load": round(os.getloadavg()[0], 1)}
+                figure_params = {**params, "cpu ms/request": round(cpu_ms, 2), "load": round(os.getloadavg()[0], 1)}
                 yield BenchmarkResult(
                     f"{name}{suffix}: p50", quantile(latencies_ms, 0.5), "ms", None, "", figure_params
                 )
@@ -188,7 +188,7 @@ def benchmark_in_process_search(count: int, directory: Path | None = None) -> It
             return (time.thread_time() - started) * 1_000
 
         generator, rng = ListingGenerator(SEED), random.Random(13)
-        for name in ("words", "words and conditions", "by price and place", "half typed and mistyped", ""):
+        for name in ("words", "words and filters", "by price and distance", "prefixes and typos", ""):
             queries = build_query_mixes(generator, rng, [generator.random_words(1) for _ in range(100)])
             selected = queries.get(name) or [query for mix in queries.values() for query in mix]
             times = sorted(core.database.read(time_query, query) for query in selected)
@@ -216,13 +216,13 @@ def _benchmark_single_word(
         bare.process.kill()
         bare.stop()
     baseline = 1_000 / (engine_ms + bare_ms)
-    baseline_label = f"/s: a bare query ({engine_ms:.2f} ms) and a bare answer ({bare_ms:.2f} ms)"
-    for name, rounds in (("one word, the first time", 1), ("one word, ten times", 10)):
+    baseline_label = f"/s: bare query ({engine_ms:.2f} ms) plus bare response ({bare_ms:.2f} ms)"
+    for name, rounds in (("one word, uncached", 1), ("one word, repeated ten times", 10)):
         before = node.read_cpu_seconds()
         asyncio.run(send_requests(url, paths * rounds))
         cpu_per_request_s = (node.read_cpu_seconds() - before) / len(paths) / rounds
         yield BenchmarkResult(
-            f"{name}, by processor time", 1 / cpu_per_request_s, "answers/s", baseline, baseline_label, params
+            f"{name}, by CPU time", 1 / cpu_per_request_s, "answers/s", baseline, baseline_label, params
         )
 
 
@@ -251,7 +251,7 @@ def benchmark_change_propagation(changes: int = CHANGES) -> Iterator[BenchmarkRe
     for fraction in (0.5, 0.95):
         value = quantile(times, fraction) * 1_000
         yield BenchmarkResult(
-            f"a change in another node's search, p{round(fraction * 100)}", value, "ms", None, "", params
+            f"change searchable on another node, p{round(fraction * 100)}", value, "ms", None, "", params
         )
 
 

@@ -93,8 +93,8 @@ def _benchmark_replication(
     yield BenchmarkResult(
         "replicated, verified and searchable", count / report["seconds"], "listings/s", baseline, baseline_label, params
     )
-    yield BenchmarkResult("  took", report["seconds"], "s", report["cpu_seconds"], "s of the node's processor time", {})
-    yield BenchmarkResult("  node's peak memory", report["memory_mb"], "MB", None, "", {})
+    yield BenchmarkResult("  took", report["seconds"], "s", report["cpu_seconds"], "s of node CPU time", {})
+    yield BenchmarkResult("  node peak memory", report["memory_mb"], "MB", None, "", {})
 
 
 def _time_bare_postgres_insert(server: PostgresServer, rows: list[tuple[bytes, bytes]]) -> float:
@@ -125,9 +125,9 @@ def _measure_disk_usage(path: Path, url: str, count: int) -> Iterator[BenchmarkR
     size = database.get_size_bytes()
     database.close()
     index_bytes = sum(file.stat().st_size for file in DataDirectory(path).index.rglob("*") if file.is_file())
-    yield BenchmarkResult("database", size / 1e6, "MB", None, "", {"bytes a listing": round(size / count)})
+    yield BenchmarkResult("database", size / 1e6, "MB", None, "", {"bytes/listing": round(size / count)})
     yield BenchmarkResult(
-        "search index", index_bytes / 1e6, "MB", None, "", {"bytes a listing": round(index_bytes / count)}
+        "search index", index_bytes / 1e6, "MB", None, "", {"bytes/listing": round(index_bytes / count)}
     )
 
 
@@ -158,18 +158,18 @@ def _benchmark_search(path: Path, count: int, server: PostgresServer | None) -> 
         params = {"listings": count, "clients": clients, "workers": workers, "load": round(os.getloadavg()[0], 1)}
         baseline_ms = measure_bare_query_ms(path, words)
         yield BenchmarkResult(
-            "a buyer's question: p50", quantile(latencies_ms, 0.5), "ms", baseline_ms, "ms a bare tantivy query", params
+            "search request: p50", quantile(latencies_ms, 0.5), "ms", baseline_ms, "ms for a bare tantivy query", params
         )
         for fraction in (0.95, 0.99):
             yield BenchmarkResult(f"  p{round(fraction * 100)}", quantile(latencies_ms, fraction), "ms", None, "", {})
-        yield BenchmarkResult("  answers", rate, "/s", None, "", {"cpu ms each": round(cpu_ms, 1)})
-        yield BenchmarkResult("  ready after", ready_s, "s", None, "", {})
+        yield BenchmarkResult("  answers", rate, "/s", None, "", {"cpu ms/request": round(cpu_ms, 1)})
+        yield BenchmarkResult("  startup time", ready_s, "s", None, "", {})
         yield BenchmarkResult(
             "  memory of node and workers", memory, "MB", None, "", {"MB of PostgreSQL": round(postgres_mb)}
         )
         changes = sorted(startup["changes_ms"])
         yield BenchmarkResult(
-            "  a change is found after", quantile(changes, 0.5), "ms", None, "", {"p95": round(changes[-2])}
+            "  time until a change is searchable", quantile(changes, 0.5), "ms", None, "", {"p95": round(changes[-2])}
         )
 
 

@@ -54,18 +54,18 @@ def benchmark_matching() -> Iterator[BenchmarkResult]:
         absent = [_find_top_match(index, numbers, all_products, text) for text in UNAVAILABLE_PRODUCTS]
     params = {"lines": len(judged), "products": len(all_products)}
     outcomes = [(score, query.grades.get(number) == RELEVANT) for query, number, score, _ in results]
-    yield _percentage_figure("the first match is right", [is_correct for _, is_correct in outcomes], params)
+    yield _percentage_figure("top match is correct", [is_correct for _, is_correct in outcomes], params)
     search_only = [query.grades.get(first) == RELEVANT for query, _, _, first in results]
-    yield _percentage_figure("  in the order of the search alone", search_only, {})
+    yield _percentage_figure("  by search ranking alone", search_only, {})
     confident = [
         is_correct for score, is_correct in outcomes if score is not None and score.confidence >= _HIGH_CONFIDENCE
     ]
     yield _percentage_figure(
-        f"  where the confidence is {_HIGH_CONFIDENCE} % or more", confident, {"lines": len(confident)}
+        f"  with confidence of at least {_HIGH_CONFIDENCE} %", confident, {"lines": len(confident)}
     )
     rejected = [score is None or not score.is_confident for _, score, _ in absent]
-    yield _percentage_figure("nothing is offered for what nobody has", rejected, {"lines": len(UNAVAILABLE_PRODUCTS)})
-    yield BenchmarkResult("processor time", cpu_ms_per_line, "ms/line", None, "", {})
+    yield _percentage_figure("unavailable products have no match", rejected, {"lines": len(UNAVAILABLE_PRODUCTS)})
+    yield BenchmarkResult("CPU time", cpu_ms_per_line, "ms/line", None, "", {})
 
 
 def _percentage_figure(name: str, outcomes: Sequence[bool], params: dict[str, int]) -> BenchmarkResult:

@@ -247,14 +247,16 @@ def benchmark_proofs(
         sizes.clear()
         sizes.extend(len(database.read(build_one, key)) for key in lookup_keys)
 
-    yield BenchmarkResult("proofs made", measure_rate(build_all, len(lookup_keys)), "proofs/s", None, "", params)
+    yield BenchmarkResult("proof generation", measure_rate(build_all, len(lookup_keys)), "proofs/s", None, "", params)
     built_proofs = [(key, database.read(build_one, key)) for key in lookup_keys]
 
     def verify_all() -> None:
         for key, encoded in built_proofs:
             proof.verify_record_proof(encoded, signed_head, LISTING, key)
 
-    yield BenchmarkResult("proofs checked", measure_rate(verify_all, len(lookup_keys)), "proofs/s", None, "", params)
+    yield BenchmarkResult(
+        "proof verification", measure_rate(verify_all, len(lookup_keys)), "proofs/s", None, "", params
+    )
     yield BenchmarkResult("proof size, mean", sum(sizes) / len(sizes), "bytes", None, "", params)
 
 

@@ -38,21 +38,26 @@ def benchmark_orders(count: int = ORDERS, message_count: int = MESSAGES) -> Iter
         elapsed_s, latencies_ms = asyncio.run(_place_orders(members, count))
         baseline = measure_bare_order_rate(Path(base), count)
         yield BenchmarkResult(
-            "orders, asked to accepted", count / elapsed_s, "orders/s", baseline, "the same rows in bare SQLite", params
+            "orders, from quote request to acceptance",
+            count / elapsed_s,
+            "orders/s",
+            baseline,
+            "the same rows in bare SQLite",
+            params,
         )
         for fraction, name in ((0.5, "p50"), (0.99, "p99")):
             yield BenchmarkResult(
-                f"  one alone, ordered to accepted, {name}", quantile(latencies_ms, fraction), "ms", None, "", params
+                f"  single order, placed to accepted, {name}", quantile(latencies_ms, fraction), "ms", None, "", params
             )
     params = {"letters": message_count, "load": round(os.getloadavg()[0], 1)}
     with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as base, ExitStack() as stack:
         members = _start_nodes(stack, create_coop(Path(base), 3))
         relayed_s, delivered_s, memory_mb = asyncio.run(_message_offline_member(stack, members, message_count))
         yield BenchmarkResult(
-            "letters for an absent member, kept", message_count / relayed_s, "letters/s", None, "", params
+            "messages relayed for an offline member", message_count / relayed_s, "letters/s", None, "", params
         )
-        yield BenchmarkResult("  delivered on its return after", delivered_s, "s", None, "", params)
-        yield BenchmarkResult("  relay's peak memory", memory_mb, "MB", None, "", params)
+        yield BenchmarkResult("  time to deliver after it returns", delivered_s, "s", None, "", params)
+        yield BenchmarkResult("  relay peak memory", memory_mb, "MB", None, "", params)
 
 
 def _start_nodes(stack: ExitStack, paths: list[Path]) -> list[NodeProcess]:

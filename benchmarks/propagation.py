@@ -286,9 +286,9 @@ def benchmark_quota_flood(
         baseline = quantile(unflooded.accepted, fraction) * 1000
         value = quantile(flooded.accepted, fraction) * 1000
         yield BenchmarkResult(
-            f"heads of others during a flood, {name}", value, "ms", baseline, "ms without the flood", params
+            f"other members' heads during a flood, {name}", value, "ms", baseline, "ms without the flood", params
         )
-    yield BenchmarkResult("  never came", flooded.lost, f"of {flooded.lost + len(flooded.accepted)}", None, "", params)
+    yield BenchmarkResult("  lost", flooded.lost, f"of {flooded.lost + len(flooded.accepted)}", None, "", params)
 
 
 def compute_delays(
@@ -325,7 +325,7 @@ def delay_figures(label: str, values: list[float], lost: int, params: dict[str, 
     """Yield the p50, p99 and loss count of the delays."""
     yield BenchmarkResult(f"{label}, p50", quantile(values, 0.5) * 1000, "ms", None, "", params)
     yield BenchmarkResult("  p99", quantile(values, 0.99) * 1000, "ms", None, "", params)
-    yield BenchmarkResult("  never came", lost, "of " + str(lost + len(values)), None, "", params)
+    yield BenchmarkResult("  lost", lost, "of " + str(lost + len(values)), None, "", params)
 
 
 def benchmark_propagation(
@@ -341,11 +341,11 @@ def benchmark_propagation(
             "nodes": nodes,
             "asked/s": rate,
             "published/s": round(result.rate, 1),
-            "cpu ms each at each node": round(
+            "cpu ms/publication/node": round(
                 1000 * result.cpu_seconds / nodes / max(1, len(result.accepted) // (nodes - 1)), 2
             ),
             "load": round(os.getloadavg()[0], 1),
         }
-        yield from delay_figures(f"{label} accepted everywhere", result.accepted, result.lost, params)
+        yield from delay_figures(f"{label} accepted on all nodes", result.accepted, result.lost, params)
         if operation is change_listing:
-            yield from delay_figures(f"{label} searchable everywhere", result.searchable, result.unsearchable, params)
+            yield from delay_figures(f"{label} searchable on all nodes", result.searchable, result.unsearchable, params)

@@ -215,7 +215,7 @@ async def run_scenarios(members: int) -> dict[str, tuple[TrafficStats, int]]:
             return sum(len(head.signed.to_bytes()) for head in new_heads)
 
         try:
-            results["first meeting, the same heads"] = await reconnect_and_sync(pair, server), 0
+            results["first contact, identical heads"] = await reconnect_and_sync(pair, server), 0
             results["no change"] = await reconnect_and_sync(pair, server), 0
             size = await add_heads()
             results[f"{CHANGES} changes"] = await reconnect_and_sync(pair, server), size
@@ -240,8 +240,8 @@ def benchmark_reconnect(members: int = 10_000) -> Iterator[BenchmarkResult]:
         }
         baseline = float(size) if size else None
         yield BenchmarkResult(
-            f"coming back, {case}", traffic.sync_bytes, "bytes", baseline, "the new heads" if size else "", params
+            f"reconnect, {case}", traffic.sync_bytes, "bytes", baseline, "the new heads" if size else "", params
         )
         yield BenchmarkResult("  round trips", traffic.requests, "questions", None, "", {})
         if traffic.body_bytes:
-            yield BenchmarkResult("  and for the bodies", traffic.body_bytes, "bytes", None, "", {})
+            yield BenchmarkResult("  body transfer", traffic.body_bytes, "bytes", None, "", {})

@@ -33,8 +33,8 @@ def benchmark_relevance() -> Iterator[BenchmarkResult]:
     all_products = load_products()
     judged = load_queries(all_products)
     for name, engine in (
-        ("SQLite FTS5, as it comes", _index_with_fts5),
-        ("tantivy, as it comes", _index_with_tantivy),
+        ("SQLite FTS5, default settings", _index_with_fts5),
+        ("tantivy, default settings", _index_with_tantivy),
         ("coopnode", _index_with_coopnode),
     ):
         with tempfile.TemporaryDirectory(prefix="coopnode-bench-") as directory:
@@ -52,12 +52,12 @@ def benchmark_relevance() -> Iterator[BenchmarkResult]:
                 f"{name}: nDCG@10", 100 * _mean(_ndcg(query, hits) for query, hits in results), "%", None, "", params
             )
             top_hit_rate = _mean(float(bool(hits) and query.grades.get(hits[0]) == RELEVANT) for query, hits in results)
-            yield BenchmarkResult("  a right answer first", 100 * top_hit_rate, "% of questions", None, "", {})
+            yield BenchmarkResult("  correct top result", 100 * top_hit_rate, "% of queries", None, "", {})
             for kind in dict.fromkeys(query.kind for query in judged):
                 quality = _mean(_ndcg(query, hits) for query, hits in results if query.kind == kind)
                 yield BenchmarkResult(f"    nDCG@10 of kind '{kind}'", 100 * quality, "%", None, "", {})
-            yield BenchmarkResult("  processor time", cpu_ms_per_query, "ms/question", None, "", {})
-            yield BenchmarkResult("  indexing", indexing_rate, "products/s of processor time", None, "", {})
+            yield BenchmarkResult("  CPU time", cpu_ms_per_query, "ms/question", None, "", {})
+            yield BenchmarkResult("  indexing", indexing_rate, "products/CPU s", None, "", {})
             yield BenchmarkResult("  size", size, "bytes/product", None, "", {})
     yield from benchmark_product_grouping()
 
@@ -67,9 +67,9 @@ def benchmark_product_grouping() -> Iterator[BenchmarkResult]:
     judged_pairs = list(load_pairs())
     merged = [pair.is_same for pair in judged_pairs if pair.is_merged]
     params = {"pairs": len(judged_pairs)}
-    yield BenchmarkResult("the same thing: precision", 100 * _mean(map(float, merged)), "%", None, "", params)
+    yield BenchmarkResult("product grouping: precision", 100 * _mean(map(float, merged)), "%", None, "", params)
     recall = _mean(float(pair.is_merged) for pair in judged_pairs if pair.is_same)
-    yield BenchmarkResult("the same thing: recall", 100 * recall, "%", None, "", params)
+    yield BenchmarkResult("product grouping: recall", 100 * recall, "%", None, "", params)
 
 
 def _mean(values: Iterator[float]) -> float:

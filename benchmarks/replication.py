@@ -102,7 +102,7 @@ def _worker_command(role: str, directory: Path, *args: str) -> list[str]:
 def _read_json_line(stream: IO[bytes]) -> dict[str, Any]:
     line = stream.readline()
     if not line:
-        raise RuntimeError("a benchmark process ended early")
+        raise RuntimeError("a benchmark process exited early")
     value: dict[str, Any] = json.loads(line)
     return value
 

@@ -39,12 +39,12 @@ def benchmark_resource_usage(count: int, directory: Path | None = None) -> Itera
         url, idle_mb, before_s = node.read_startup_info()["url"], _read_memory_mb(node), node.read_cpu_seconds()
         sent_bytes = asyncio.run(_simulate_visits(url))
         params = {"listings": count, "visits": VISITS}
-        yield BenchmarkResult("memory at rest", idle_mb, "MB", None, "", params)
-        yield BenchmarkResult("memory after these visits", _read_memory_mb(node), "MB", None, "", params)
-        yield BenchmarkResult("disk, index included", _measure_disk_mb(path), "MB", None, "", params)
-        yield BenchmarkResult("sent for a visit of two pages", sent_bytes / VISITS / 1_000, "kB", None, "", params)
+        yield BenchmarkResult("idle memory", idle_mb, "MB", None, "", params)
+        yield BenchmarkResult("memory after the visits", _read_memory_mb(node), "MB", None, "", params)
+        yield BenchmarkResult("disk, including index", _measure_disk_mb(path), "MB", None, "", params)
+        yield BenchmarkResult("bytes sent per two-page visit", sent_bytes / VISITS / 1_000, "kB", None, "", params)
         cpu_ms = (node.read_cpu_seconds() - before_s) / VISITS * 1_000
-        yield BenchmarkResult("processor time of a visit", cpu_ms, "ms", None, "", params)
+        yield BenchmarkResult("CPU time per visit", cpu_ms, "ms", None, "", params)
 
 
 async def _simulate_visits(url: str) -> int:

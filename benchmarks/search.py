@@ -42,7 +42,7 @@ def benchmark_search(count: int) -> Iterator[BenchmarkResult]:
         single_word_ms = _mean(
             _time_queries(index, ranking_context, [SearchQuery(word, facets=False) for word in words])
         )
-        baseline_label = "ms a bare tantivy query"
+        baseline_label = "ms for a bare tantivy query"
         yield BenchmarkResult(
             "one word, ranked, grouped, without facets", single_word_ms, "ms", baseline, baseline_label, params
         )
@@ -51,7 +51,7 @@ def benchmark_search(count: int) -> Iterator[BenchmarkResult]:
         fresh_mixes = build_query_mixes(generator, rng, [generator.random_words(1) for _ in range(QUERY_COUNT)])
         all_queries = [query for mix in fresh_mixes.values() for query in mix]
         rng.shuffle(all_queries)
-        for name, queries in {**query_mixes, "all of these, mixed": all_queries}.items():
+        for name, queries in {**query_mixes, "all queries, mixed": all_queries}.items():
             times = sorted(_time_queries(index, ranking_context, queries))
             yield BenchmarkResult(f"{name}: p50", times[len(times) // 2], "ms", baseline, baseline_label, params)
             for percentile in (95, 99):
@@ -70,7 +70,7 @@ def build_query_mixes(
     location = SearchLocation(0, 0, 30_000)
     return {
         "words": [SearchQuery(word if number % 2 else generator.random_words(2)) for number, word in enumerate(words)],
-        "words and conditions": [
+        "words and filters": [
             (
                 SearchQuery(word, category=random_category()),
                 SearchQuery(word, price_from=1_000, price_to=20_000),
@@ -79,7 +79,7 @@ def build_query_mixes(
             )[number % 4]
             for number, word in enumerate(words)
         ],
-        "by price and place": [
+        "by price and distance": [
             (
                 SearchQuery(word, sort=SearchSort.PRICE),
                 SearchQuery(word, near=location),
@@ -87,7 +87,7 @@ def build_query_mixes(
             )[number % 3]
             for number, word in enumerate(words)
         ],
-        "half typed and mistyped": [
+        "prefixes and typos": [
             SearchQuery(word[: len(word) // 2 + 1] if number % 2 else word[:2] + word[3:])
             for number, word in enumerate(words)
         ],

@@ -33,7 +33,7 @@ from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_
 SHOPS, LINES, LISTS = 200, 30, 20
 ASSORTMENT_SHARE = 0.33
 """Share of all products that each shop sells."""
-ENDPOINTS = {"who has it": "/api/v1/lists/match", "plans for the way": "/api/v1/lists/plan"}
+ENDPOINTS = {"match list": "/api/v1/lists/match", "plan trip": "/api/v1/lists/plan"}
 
 
 def benchmark_shopping_lists() -> Iterator[BenchmarkResult]:
@@ -52,7 +52,7 @@ def benchmark_shopping_lists() -> Iterator[BenchmarkResult]:
                 before = node.read_cpu_seconds()
                 times = asyncio.run(_time_requests(url + path, payloads))
                 cpu_ms = (node.read_cpu_seconds() - before) / LISTS * 1_000
-                figure_params = {**params, "cpu ms each": round(cpu_ms), "load": round(os.getloadavg()[0], 1)}
+                figure_params = {**params, "cpu ms/request": round(cpu_ms), "load": round(os.getloadavg()[0], 1)}
                 yield BenchmarkResult(f"{name}: p50", quantile(times, 0.5), "ms", None, "", figure_params)
                 yield BenchmarkResult("  p95", quantile(times, 0.95), "ms", None, "", {})
         finally:

@@ -89,10 +89,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command and return its exit code."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.tpp", description=(__doc__ or "").split(":")[0])
     parser.add_argument("files", nargs="+", type=Path, metavar="FILE")
-    parser.add_argument("--seconds", type=float, default=10, help="for the search, on each file")
-    parser.add_argument("--prove", type=float, default=0, metavar="SECONDS", help="for the proof; needs OR-Tools")
+    parser.add_argument("--seconds", type=float, default=10, help="CPU seconds of search per file")
+    parser.add_argument(
+        "--prove", type=float, default=0, metavar="SECONDS", help="seconds for the exact solver; requires OR-Tools"
+    )
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--json", action="store_true", help="one JSON list instead of a line a file")
+    parser.add_argument("--json", action="store_true", help="print a JSON list instead of one line per file")
     options = parser.parse_args(arguments)
     rows: list[dict[str, Any]] = []
     for path in options.files:

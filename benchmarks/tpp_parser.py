@@ -44,7 +44,7 @@ def read_tpp_file(path: Path) -> PurchaserProblem:
     try:
         return _TppFile(path.read_text("utf-8-sig", "replace")).to_problem()
     except InvalidTppFileError as error:
-        raise InvalidTppFileError(f"{path.name} is no travelling purchaser problem: {error}") from None
+        raise InvalidTppFileError(f"{path.name} is not a valid traveling purchaser problem: {error}") from None
 
 
 def describe_shortage(problem: PurchaserProblem) -> str:
@@ -159,7 +159,7 @@ class _TppFile:
             "LOWER_DIAG_ROW": lambda row: range(row + 1),
         }
         if matrix_format not in columns:
-            raise InvalidTppFileError(f"a table in the form {matrix_format} is not known here")
+            raise InvalidTppFileError(f"unsupported matrix format {matrix_format}")
         cells = [(row, column) for row in range(size) for column in columns[matrix_format](row)]
         if len(cells) != len(values):
             raise InvalidTppFileError(
@@ -182,7 +182,7 @@ class _TppFile:
             raise InvalidTppFileError(f"DEMAND_SECTION announces {values[0]:g} products and has {len(pairs) // 2}")
         demands = {_to_int(product): _to_int(demand) for product, demand in zip(pairs[::2], pairs[1::2], strict=True)}
         if len(demands) != len(pairs) // 2:
-            raise InvalidTppFileError("a product stands in DEMAND_SECTION twice")
+            raise InvalidTppFileError("a product appears twice in DEMAND_SECTION")
         return {product: demand for product, demand in demands.items() if demand > 0}
 
     def _parse_offers(self, markets: dict[int, int]) -> Iterator[tuple[int, int, int, int]]:

@@ -35,7 +35,7 @@ def benchmark_treasury(count: int) -> Iterator[BenchmarkResult]:
         with ProcessPoolExecutor(1) as executor:
             results = executor.submit(_measure, size).result()
         params = {"sales": size, "members": MEMBERS, "load": round(os.getloadavg()[0], 1)}
-        names = ("accounts of all members written", "  laid beside each other", "  refund shared out")
+        names = ("build all member reports", "  reconcile reports", "  allocate patronage refund")
         for index, name in enumerate(names):
             baseline = baselines[index] if baselines else None
             yield BenchmarkResult(
@@ -46,7 +46,7 @@ def benchmark_treasury(count: int) -> Iterator[BenchmarkResult]:
                 f"at {count // 10:,}" if baseline else "",
                 params,
             )
-        yield BenchmarkResult("  peak memory, the sales themselves in it", results[-1], "MB", None, "", params)
+        yield BenchmarkResult("  peak memory, including the sales", results[-1], "MB", None, "", params)
         baselines = tuple(seconds / size * 1e6 for seconds in results[:-1])
 
 

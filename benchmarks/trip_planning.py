@@ -31,7 +31,7 @@ def benchmark_trip_planning() -> Iterator[BenchmarkResult]:
                 key=lambda pair: pair[0] / pair[1],
             )
             params = {"shops": shops, "lines": lines, "seconds": seconds, "lists": len(bounds)}
-            yield BenchmarkResult("trip plan, the worst", worst[0], "minor units", worst[1], "bound", params)
+            yield BenchmarkResult("worst trip plan", worst[0], "minor units", worst[1], "bound", params)
 
 
 def _solve_for_cost(shops: int, lines: int, seed: int, seconds: float) -> int:

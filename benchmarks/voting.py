@@ -22,9 +22,9 @@ from coopnode.protocol.p2p.items import ItemKind
 
 BATCH_SIZE = 100
 """Number of ballots that arrive together and are stored in one transaction."""
-TELLER, NON_TELLER = "teller", "node that is no teller"
+TELLER, NON_TELLER = "teller", "non-teller"
 RECEIVING, CLOSING = "hearing", "closing"
-BALLOTS, BALLOT_LISTS, CONSENSUS = "ballots", "tellers' lists", "pages and tellers' votes"
+BALLOTS, BALLOT_LISTS, CONSENSUS = "ballots", "ballot lists", "blocks and consensus votes"
 
 
 @dataclass(slots=True)

@@ -37,7 +37,7 @@ def get_skip_failure(report: pytest.TestReport | pytest.CollectReport) -> str | 
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--postgresql", action="store_true", help="let all nodes have their stores there")
+    parser.addoption("--postgresql", action="store_true", help="run all nodes on PostgreSQL")
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -42,7 +42,7 @@ def load_queries(products: Sequence[JudgedProduct]) -> list[JudgedQuery]:
         grades = dict.fromkeys(_match_rule(acceptable_rule, aisles, words), ACCEPTABLE)
         grades |= dict.fromkeys(_match_rule(relevant_rule, aisles, words), RELEVANT)
         if RELEVANT not in grades.values():
-            raise ValueError(f"nothing is wanted by {text!r}")
+            raise ValueError(f"no product is relevant to {text!r}")
         queries.append(JudgedQuery(kind, text, grades))
     return queries
 
@@ -53,7 +53,7 @@ def _match_rule(rule: str, aisles: dict[str, list[int]], words: Sequence[tuple[s
         names = [_normalize(name) for name in aisle_names.split(",")]
         matching_aisles = [aisle for aisle in aisles if names == ["*"] or aisle.startswith(tuple(names))]
         if not matching_aisles:
-            raise ValueError(f"no shelf is called {aisle_names!r}")
+            raise ValueError(f"unknown aisle {aisle_names!r}")
         conditions = tuple(term for term in terms.split() if term != "*")
         for aisle in matching_aisles:
             yield from (

@@ -74,10 +74,10 @@ def resolve_member(text: str, members: Iterable[tuple[bytes, str]], list_command
     if len(matches) == 1:
         return matches[0]
     if not matches:
-        raise NotFoundError(f"Nobody is called '{truncate_input(text)}'. `{list_command}` lists all, with their ids.")
+        raise NotFoundError(f"No member is named '{truncate_input(text)}'. Run `{list_command}` to list names and IDs.")
     names = dict(candidates)
     listing = ", ".join(
         f"{names[member_id]} ({member_id.hex()[:SHORT_ID_LENGTH]})" for member_id in matches[:MAX_LISTED_MATCHES]
     )
     more = "" if len(matches) <= MAX_LISTED_MATCHES else f" and {len(matches) - MAX_LISTED_MATCHES} more"
-    raise InvalidInputError(f"'{text}' fits {listing}{more}. Write more of the name, or the id.")
+    raise InvalidInputError(f"'{text}' matches {listing}{more}. Enter more of the name, or the ID.")

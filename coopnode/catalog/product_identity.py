@@ -156,7 +156,7 @@ def _fingerprint_gtin(gtin: str, amount: BaseAmount | None) -> int:
     if not gtin:
         return 0
     if not gtin.isdecimal():
-        raise ValueError("a GTIN is a number")
+        raise ValueError("a GTIN must contain only digits")
     return (
         int(gtin) * _KIND_MODULUS
         if amount is None

@@ -20,9 +20,9 @@ from coopnode.catalog.schemas import (
 from coopnode.common.schemas import LAT_LON_PATTERN, MAX_LIMIT, ApiRequest, ApiResponse, Count, Flag, describe_field
 
 MAX_PRICE = 10**15
-ProductNumber = Annotated[str, Meta(pattern="^[0-9]{1,20}$", description="Names a product; the same on every node.")]
-MinorUnits = Annotated[int, Meta(ge=0, le=MAX_PRICE, description="In the currency's smallest unit, such as cents.")]
-MilliMinorUnits = Annotated[int, Meta(ge=0, le=MAX_PRICE, description="In thousandths of the smallest unit.")]
+ProductNumber = Annotated[str, Meta(pattern="^[0-9]{1,20}$", description="Product identifier; the same on every node.")]
+MinorUnits = Annotated[int, Meta(ge=0, le=MAX_PRICE, description="In minor currency units, such as cents.")]
+MilliMinorUnits = Annotated[int, Meta(ge=0, le=MAX_PRICE, description="In thousandths of a minor currency unit.")]
 FilterText = Annotated[str, Meta(max_length=100)]
 
 
@@ -34,19 +34,17 @@ class OfferFilterRequest(ApiRequest, frozen=True, kw_only=True):
         str,
         Meta(
             pattern=LAT_LON_PATTERN,
-            description="Where the buyer is, in degrees north and east: 52.52,13.405.",
+            description="The buyer's latitude and longitude: 52.52,13.405.",
         ),
     ] = ""
-    within_m: Annotated[int, Meta(ge=0, le=20_100_000, description="With near: only sellers so near.")] | None = None
-    in_stock: Annotated[Flag, describe_field("1: only what at least one seller has in stock.")] = 0
-    criteria: Annotated[
-        FilterText, describe_field("Voted criteria that the seller must meet, with commas between them.")
-    ] = ""
+    within_m: (
+        Annotated[int, Meta(ge=0, le=20_100_000, description="Maximum distance from `near`, in meters.")] | None
+    ) = None
+    in_stock: Annotated[Flag, describe_field("1: only products that at least one seller has in stock.")] = 0
+    criteria: Annotated[FilterText, describe_field("Comma-separated voted criteria that the seller must meet.")] = ""
     sort: Annotated[
         Literal["relevance", "price", "unit_price", "distance", "freshness"],
-        describe_field(
-            "What comes first. By distance only sellers are found whose place is known, and none without near."
-        ),
+        describe_field("Sort order. Sorting by distance requires `near` and excludes sellers without a location."),
     ] = "relevance"
 
 
@@ -54,35 +52,47 @@ class ProductSearchRequest(OfferFilterRequest, frozen=True, kw_only=True):
     """Product search parameters. All filters must match."""
 
     q: QueryText = ""
-    category: Annotated[str, Meta(max_length=300, description="From the widest on: Tools > Hammers.")] = ""
+    category: Annotated[
+        str, Meta(max_length=300, description="Category path, from general to specific: Tools > Hammers.")
+    ] = ""
     brand: FilterText = ""
-    seller: Annotated[str, Meta(pattern="^([0-9a-f]{40})?$", description="A member's id.")] = ""
-    language: Annotated[str, Meta(max_length=35, description="Of the listing: BCP 47.")] = ""
-    currency: Annotated[str, Meta(pattern="^([A-Z]{3})?$", description="ISO 4217; else the usual one here.")] = ""
+    seller: Annotated[str, Meta(pattern="^([0-9a-f]{40})?$", description="Member ID.")] = ""
+    language: Annotated[str, Meta(max_length=35, description="Listing language (BCP 47).")] = ""
+    currency: Annotated[
+        str, Meta(pattern="^([A-Z]{3})?$", description="ISO 4217; defaults to the most common currency.")
+    ] = ""
     price_from: MinorUnits | None = None
     price_to: MinorUnits | None = None
     measure: Annotated[
-        Literal["", "kg", "l", "m", "m2", "piece"], describe_field("What unit prices are for; else the usual one here.")
+        Literal["", "kg", "l", "m", "m2", "piece"],
+        describe_field("Unit for unit prices; defaults to the most common one."),
     ] = ""
     unit_price_from: MilliMinorUnits | None = None
     unit_price_to: MilliMinorUnits | None = None
     same: Annotated[
         Literal["alike", "codes", "nothing"],
-        describe_field("What is one product: equal codes or titles that say the same, equal codes alone, or nothing."),
+        describe_field(
+            "Product grouping. alike: equal codes or equivalent titles. codes: equal codes only. nothing: no grouping."
+        ),
     ] = "alike"
-    facets: Annotated[Flag, describe_field("0: do not count by what the search could be narrowed.")] = 1
-    explain: Annotated[Flag, describe_field("1: say why each product has its place.")] = 0
-    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="How many products.")] = 20
+    facets: Annotated[Flag, describe_field("0: skip facet counts.")] = 1
+    explain: Annotated[Flag, describe_field("1: explain each product's rank.")] = 0
+    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of products.")] = 20
     cursor: Annotated[
-        str, Meta(pattern="^[0-9a-f.]*$", max_length=200, description="From the answer before; all else as it was.")
+        str,
+        Meta(
+            pattern="^[0-9a-f.]*$",
+            max_length=200,
+            description="Cursor from the previous response; keep all other parameters unchanged.",
+        ),
     ] = ""
 
 
 class ScoreComponentSchema(ApiResponse, frozen=True, kw_only=True):
     """One component of a product's ranking score."""
 
-    name: Annotated[str, describe_field("The standing value that sets its weight, or code, or words.")]
-    points: Annotated[int, describe_field("In hundredths; comparable within one answer only.")]
+    name: Annotated[str, describe_field("The policy parameter that sets its weight, or `code` or `words`.")]
+    points: Annotated[int, describe_field("Score in hundredths; comparable only within one response.")]
     text: str
 
 
@@ -90,7 +100,7 @@ class OfferSchema(ApiResponse, frozen=True, kw_only=True):
     """A seller's listing and its distance from the buyer."""
 
     listing: ListingSchema
-    distance_m: Annotated[int | None, describe_field("null: near was not given, or the seller's place is not known.")]
+    distance_m: Annotated[int | None, describe_field("Null if `near` was not given or the seller has no location.")]
 
 
 class ProductSchema(OfferSchema, frozen=True, kw_only=True):
@@ -98,17 +108,18 @@ class ProductSchema(OfferSchema, frozen=True, kw_only=True):
 
     number: ProductNumber
     same_by: Annotated[
-        Literal["gtin", "maker", "title"] | None, describe_field("What makes others' offers the same; null: nothing.")
+        Literal["gtin", "maker", "title"] | None,
+        describe_field("How other offers were matched to this product; null if there is no basis for matching."),
     ]
-    offers: Annotated[int, describe_field("How many offers of it there are here, this one included.")]
-    lowest: Annotated[PriceSchema | None, describe_field("The lowest price among them.")]
+    offers: Annotated[int, describe_field("Number of offers on this node, including this one.")]
+    lowest: Annotated[PriceSchema | None, describe_field("The lowest price among the offers.")]
     reasons: tuple[ScoreComponentSchema, ...]
 
 
 class FacetCountSchema(ApiResponse, frozen=True, kw_only=True):
     """The number of offers that match a facet value."""
 
-    value: Annotated[str, describe_field("As the condition takes it; a price is from-to.")]
+    value: Annotated[str, describe_field("Value for the corresponding filter; a price range is from-to.")]
     count: Count
 
 
@@ -117,22 +128,22 @@ class FacetSchema(ApiResponse, frozen=True, kw_only=True):
 
     name: Literal["category", "brand", "seller", "price", "stock", "criterion"]
     counts: tuple[FacetCountSchema, ...]
-    exact: Annotated[bool, describe_field("false: some were counted, and the rest was worked out from them.")]
+    exact: Annotated[bool, describe_field("False if the counts are extrapolated from a sample.")]
 
 
 class ProductSearchResponse(ApiResponse, frozen=True, kw_only=True):
     """Matching products, best match first, each with its top offer."""
 
-    total: Annotated[int, describe_field("How many offers match.")]
-    exact: Annotated[bool, describe_field("false: about so many.")]
+    total: Annotated[int, describe_field("Number of matching offers.")]
+    exact: Annotated[bool, describe_field("False if `total` is an estimate.")]
     products: tuple[ProductSchema, ...]
     facets: tuple[FacetSchema, ...]
-    cursor: Annotated[str, describe_field("For the next part; empty at the end.")]
-    loosened: Annotated[bool, describe_field("Nothing had all the words, so this has some of them.")]
-    currency: Annotated[str, describe_field("In which prices were compared; empty where there are none.")]
+    cursor: Annotated[str, describe_field("Cursor for the next page; empty on the last page.")]
+    loosened: Annotated[bool, describe_field("No product matched all keywords, so partial matches are returned.")]
+    currency: Annotated[str, describe_field("Currency in which prices were compared; empty if there are no prices.")]
     coverage: CoverageSchema
-    passed_on: Annotated[UpstreamSchema | None, describe_field("null: answered from what is kept here.")]
-    note: Annotated[str, describe_field("For people: where the answer comes from.")]
+    passed_on: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
+    note: Annotated[str, describe_field("Human-readable note on the data source.")]
 
 
 class ProductOffersResponse(ApiResponse, frozen=True, kw_only=True):
@@ -141,5 +152,5 @@ class ProductOffersResponse(ApiResponse, frozen=True, kw_only=True):
     number: ProductNumber
     offers: tuple[OfferSchema, ...]
     coverage: CoverageSchema
-    passed_on: Annotated[UpstreamSchema | None, describe_field("null: answered from what is kept here.")]
-    note: Annotated[str, describe_field("For people: where the answer comes from.")]
+    passed_on: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
+    note: Annotated[str, describe_field("Human-readable note on the data source.")]

@@ -25,22 +25,24 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Json:
     phase = context.publisher.phase
     reason = context.publisher.halt_reason
     if context.membership is None:
-        reason = _("this node belongs to no co-op yet")
+        reason = _("this node has not joined a co-op yet")
     elif context.publisher.is_awaiting_key_vote(context.membership):
-        reason = _("the members have not voted for your new key yet; `coopnode key show` says what that needs")
+        reason = _("the members have not approved your new key yet; run `coopnode key show` for details")
     elif not context.is_member:
         reason = _("this node has not been admitted yet")
     elif phase is PublisherPhase.WAITING:
         needed = context.publisher.count_required_peers(tx, context.membership)
         answers = context.publisher.synced_peer_count
-        reason = _("{answers} of {needed} members have answered since the start", answers=answers, needed=needed)
+        reason = _("{answers} of {needed} members have responded since startup", answers=answers, needed=needed)
     elif phase is PublisherPhase.BEHIND:
-        reason = _("a later state of this member was found at another node and is being taken back")
+        reason = _("a newer version of this member's catalog was found on another node and is being restored")
     elif context.publish_due_ms is not None:
         wait_s = -(-(context.publish_due_ms - context.env.monotonic_ms()) // 1000)
         rule = describe_rate_quota(context.get_quota(context.member_id), context.exhausted_bucket)
         reason = _(
-            "your co-op's rule allows {rule}; the rest follows in {seconds} s", rule=rule, seconds=max(wait_s, 1)
+            "your co-op's quota allows {rule}; the remaining changes will be published in {seconds} s",
+            rule=rule,
+            seconds=max(wait_s, 1),
         )
     return {"publishing": phase.value, "why": reason, "waiting": tx.pending_edits.count()}
 
@@ -70,21 +72,21 @@ def list_feed_warnings(tx: Transaction) -> list[str]:
     for feed in tx.feeds.list_all():
         if feed.pending_confirmation is not None:
             text = _(
-                "The feed {name} has stopped and asks: {why} Look at the source; if it is right: "
-                "`coopnode feed accept {name}`.",
+                "Feed {name} is paused and needs confirmation: {why} Check the source and, if it is correct, "
+                "run `coopnode feed accept {name}`.",
                 name=feed.name,
                 why=translate_message(feed.last_error),
             )
         elif feed.failures:
-            text = _("The feed {name} does not work: {why}", name=feed.name, why=translate_message(feed.last_error))
+            text = _("Feed {name} is failing: {why}", name=feed.name, why=translate_message(feed.last_error))
         else:
             continue
         warnings.append(text)
     for name, number, reason in tx.feed_sales.list_failing_feeds(MAX_SILENT_SALE_ATTEMPTS):
         warnings.append(
             ngettext(
-                "{name} does not know yet of {number} sale made here: {why} It may sell the same thing again.",
-                "{name} does not know yet of {number} sales made here: {why} It may sell the same things again.",
+                "{name} has not been notified of {number} sale made here: {why} It may oversell the item.",
+                "{name} has not been notified of {number} sales made here: {why} It may oversell the items.",
                 number,
                 name=name,
                 why=translate_message(reason),
@@ -102,7 +104,7 @@ def list_quota_warnings(context: NodeContext, own_head: SignedHead | None) -> li
         return []
     return [
         _(
-            "Your catalogue has {too_much}: the other members do not fetch it.",
+            "Your catalog has {too_much}, so other members will not replicate it.",
             too_much=describe_size_excess(own_head, quota),
         )
     ]
@@ -123,18 +125,17 @@ def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[Json]:
 def describe_rate_quota(quota: AuthorQuota, bucket: str) -> str:
     """Describe one rate limit of a quota. *bucket* names a field of the publication cost."""
     return {
-        "heads": _("{number} publications a minute", number=format_integer(quota.heads_a_minute)),
-        "statements": _("{number} statements a minute", number=format_integer(quota.statements_a_minute)),
-        "ops": _("{number} changed records a minute", number=format_integer(quota.ops_a_minute)),
-        "bytes": _("{number} bytes a minute", number=format_integer(quota.bytes_a_minute)),
+        "heads": _("{number} publications per minute", number=format_integer(quota.heads_a_minute)),
+        "statements": _("{number} statements per minute", number=format_integer(quota.statements_a_minute)),
+        "ops": _("{number} changed records per minute", number=format_integer(quota.ops_a_minute)),
+        "bytes": _("{number} bytes per minute", number=format_integer(quota.bytes_a_minute)),
     }[bucket]
 
 
 def describe_size_excess(head: SignedHead, quota: AuthorQuota) -> str:
     """Describe a catalog's size in comparison with the quota that it exceeds."""
     return _(
-        "{records} records and {size} bytes, more than the {most} records or {largest} bytes that your co-op's "
-        "rule allows",
+        "{records} records and {size} bytes, which exceeds your co-op's limit of {most} records or {largest} bytes",
         records=format_integer(head.record_count),
         size=format_integer(head.record_bytes),
         most=format_integer(quota.records),

@@ -24,17 +24,17 @@ from coopnode.common.schemas import (
 
 ReplicaModeName = Literal["full", "scoped", "light"]
 QueryText = Annotated[
-    str, Meta(max_length=MAX_QUERY_CHARS, description="Words, an article number, a GTIN; nothing is syntax.")
+    str, Meta(max_length=MAX_QUERY_CHARS, description="Keywords, a SKU or a GTIN. There is no query syntax.")
 ]
-LocalOnlyFlag = Annotated[Flag, describe_field("1: only what this node keeps itself.")]
+LocalOnlyFlag = Annotated[Flag, describe_field("1: use only data stored on this node.")]
 
 
 class ListingSearchRequest(ApiRequest, frozen=True, kw_only=True):
     """Listing search parameters."""
 
     q: QueryText = ""
-    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="How many listings.")] = 20
-    offset: Annotated[int, Meta(ge=0, le=MAX_OFFSET, description="How many to pass over.")] = 0
+    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of listings.")] = 20
+    offset: Annotated[int, Meta(ge=0, le=MAX_OFFSET, description="Number of listings to skip.")] = 0
     here: LocalOnlyFlag = 0
 
 
@@ -42,7 +42,7 @@ class ListingLookupRequest(ApiRequest, frozen=True, kw_only=True):
     """Parameters for looking up one listing."""
 
     sku: Annotated[
-        str, describe_field("Instead of an empty end of the path: for a sku that a path cannot hold, such as `..`.")
+        str, describe_field("For a SKU that cannot appear in a path, such as `..`. Leave the last path segment empty.")
     ] = ""
     here: LocalOnlyFlag = 0
 
@@ -50,31 +50,31 @@ class ListingLookupRequest(ApiRequest, frozen=True, kw_only=True):
 class ListingDetailRequest(ListingLookupRequest, frozen=True, kw_only=True):
     """Parameters for retrieving one listing."""
 
-    proof: Annotated[Flag, describe_field("1: add what proves the listing and its seller.")] = 0
+    proof: Annotated[Flag, describe_field("1: include the proof for the listing and its seller.")] = 0
 
 
 class ListingProofRequest(ApiRequest, frozen=True, kw_only=True):
     """The listing to prove."""
 
     member: MemberId
-    sku: Annotated[str, describe_field("The seller's article number.")]
+    sku: Annotated[str, describe_field("The seller's SKU.")]
     here: LocalOnlyFlag = 0
 
 
 class PriceSchema(ApiResponse, frozen=True, kw_only=True):
     """An amount of money."""
 
-    minor: Annotated[int, describe_field("In the smallest unit of the currency, such as cents.")]
+    minor: Annotated[int, describe_field("In minor currency units, such as cents.")]
     currency: Annotated[str, describe_field("ISO 4217.")]
-    text: Annotated[str, describe_field("For people: 42.48 EUR.")]
+    text: Annotated[str, describe_field("Formatted for display: 42.48 EUR.")]
 
 
 class StockSchema(ApiResponse, frozen=True, kw_only=True):
     """A stock level reported by the seller."""
 
-    location: Annotated[str, describe_field("Empty: the seller's main place.")]
-    quantity_milli: Annotated[int | None, describe_field("In thousandths; null: not counted.")]
-    quantity: Annotated[str | None, describe_field("The same for people: 12, 2.5.")]
+    location: Annotated[str, describe_field("Empty for the seller's default location.")]
+    quantity_milli: Annotated[int | None, describe_field("In thousandths; null if not tracked.")]
+    quantity: Annotated[str | None, describe_field("Formatted for display: 12, 2.5.")]
     available: bool
     said_ms: TimestampMs
     age_s: AgeSeconds
@@ -85,8 +85,8 @@ class UpstreamSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     name: str
-    dropped: Annotated[int, describe_field("Records that could not be proved and are left out.")]
-    behind: Annotated[int, describe_field("Records that are older than their seller's latest word.")]
+    dropped: Annotated[int, describe_field("Number of records omitted because they failed verification.")]
+    behind: Annotated[int, describe_field("Number of records older than their seller's latest signed head.")]
 
 
 class ListingSchema(ApiResponse, frozen=True, kw_only=True):
@@ -94,56 +94,54 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     member_name: str
-    sku: Annotated[str, describe_field("The seller's article number.")]
+    sku: Annotated[str, describe_field("The seller's SKU.")]
     title: str
-    price: Annotated[PriceSchema | None, describe_field("null: on request.")]
-    stock: Annotated[tuple[StockSchema, ...], describe_field("Empty: not told.")]
-    as_of_ms: Annotated[TimestampMs, describe_field("When the seller signed the catalogue that this comes from.")]
+    price: Annotated[PriceSchema | None, describe_field("Null if the price is on request.")]
+    stock: Annotated[tuple[StockSchema, ...], describe_field("Empty if the seller reports no stock.")]
+    as_of_ms: Annotated[TimestampMs, describe_field("When the seller signed this catalog version.")]
     age_s: AgeSeconds
-    state_root: Annotated[HexHash, describe_field("Root of that catalogue, as in the seller's signed head.")]
+    state_root: Annotated[HexHash, describe_field("Catalog root from the seller's signed head.")]
     brand: str = ""
     text: str = ""
-    mpn: Annotated[str, describe_field("The maker's part number.")] = ""
-    variant_of: Annotated[str, describe_field("The sku of the main article.")] = ""
-    category: Annotated[tuple[str, ...], describe_field("From the widest to the narrowest.")] = ()
+    mpn: Annotated[str, describe_field("Manufacturer part number.")] = ""
+    variant_of: Annotated[str, describe_field("SKU of the parent listing.")] = ""
+    category: Annotated[tuple[str, ...], describe_field("Category path, from general to specific.")] = ()
     tags: tuple[str, ...] = ()
     attributes: dict[str, str] = field(default_factory=dict)
     gtin: str = ""
     unit: Annotated[str, describe_field("UN/ECE Recommendation 20: KGM, LTR, C62.")] = ""
-    pack_milli: Annotated[int | None, describe_field("Content of a pack, in thousandths of the unit.")] = None
-    minimum: Annotated[int | None, describe_field("Smallest order.")] = None
+    pack_milli: Annotated[int | None, describe_field("Content of one unit of sale, in thousandths of `unit`.")] = None
+    minimum: Annotated[int | None, describe_field("Minimum order quantity.")] = None
     weight_g: int | None = None
-    tax_bp: Annotated[int | None, describe_field("Rate of tax, in hundredths of a per cent.")] = None
-    tax_included: Annotated[bool | None, describe_field("Whether the price includes the tax.")] = None
+    tax_bp: Annotated[int | None, describe_field("Tax rate in basis points.")] = None
+    tax_included: Annotated[bool | None, describe_field("Whether the price includes tax.")] = None
     price_steps: Annotated[
         tuple[tuple[int, int], ...],
-        describe_field(
-            "What one costs for who takes more: from so many packs, so much in the smallest unit of the currency."
-        ),
+        describe_field("Price tiers as (minimum quantity, unit price in minor units)."),
     ] = ()
-    language: Annotated[str, describe_field("Of title and text: BCP 47.")] = ""
-    url: Annotated[str, describe_field("The article on the seller's own site.")] = ""
+    language: Annotated[str, describe_field("Language of the title and description (BCP 47).")] = ""
+    url: Annotated[str, describe_field("Product page on the seller's website.")] = ""
     picture_urls: tuple[str, ...] = ()
-    pictures: Annotated[tuple[HexHash, ...], describe_field("SHA-256 of pictures.")] = ()
-    proof: Annotated[str, describe_field("With proof=1: what /api/v1/proof/listing answers with, in base64.")] = ""
-    proved: Annotated[
-        bool, describe_field("In an answer from another node: traced to a head that its seller has signed.")
-    ] = False
-    behind: Annotated[
-        bool, describe_field("In an answer from another node: the seller has said something later since.")
-    ] = False
+    pictures: Annotated[tuple[HexHash, ...], describe_field("SHA-256 hashes of the images.")] = ()
+    proof: Annotated[str, describe_field("With proof=1: the response of /api/v1/proof/listing, base64-encoded.")] = ""
+    proved: Annotated[bool, describe_field("For upstream results: verified against a head signed by the seller.")] = (
+        False
+    )
+    behind: Annotated[bool, describe_field("For upstream results: the seller has since published a newer version.")] = (
+        False
+    )
     passed_on: UpstreamSchema | None = None
-    note: Annotated[str, describe_field("For people: where this comes from.")] = ""
+    note: Annotated[str, describe_field("Human-readable note on the data source.")] = ""
 
 
 class CoverageSchema(ApiResponse, frozen=True, kw_only=True):
     """How much of the co-op's catalog this node holds."""
 
     members: Count
-    complete: Annotated[int, describe_field("Members whose latest signed catalogue is here in full.")]
-    older_than_a_day: Annotated[int, describe_field("Those of them who signed it more than a day ago.")]
-    replica: Annotated[ReplicaModeName, describe_field("How much of others' catalogues this node keeps.")]
-    not_kept: Annotated[int, describe_field("Members whose listings or stock this node does not keep.")]
+    complete: Annotated[int, describe_field("Members whose latest signed catalog is fully synced.")]
+    older_than_a_day: Annotated[int, describe_field("How many of those catalogs were signed more than a day ago.")]
+    replica: Annotated[ReplicaModeName, describe_field("How much of other members' catalogs this node replicates.")]
+    not_kept: Annotated[int, describe_field("Members whose listings or stock this node does not replicate.")]
 
 
 class ListingSearchResponse(PaginatedResponse, frozen=True, kw_only=True):
@@ -151,8 +149,8 @@ class ListingSearchResponse(PaginatedResponse, frozen=True, kw_only=True):
 
     listings: tuple[ListingSchema, ...]
     coverage: CoverageSchema
-    passed_on: Annotated[UpstreamSchema | None, describe_field("null: answered from what is kept here.")]
-    note: Annotated[str, describe_field("For people: where the answer comes from.")]
+    passed_on: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
+    note: Annotated[str, describe_field("Human-readable note on the data source.")]
 
 
 class CoordinatesSchema(ApiResponse, frozen=True, kw_only=True):
@@ -173,7 +171,7 @@ class ProfileSchema(ApiResponse, frozen=True, kw_only=True):
     email: str = ""
     url: str = ""
     languages: tuple[str, ...] = ()
-    opening_hours: Annotated[str, describe_field("As OpenStreetMap writes it: Mo-Fr 08:00-18:00; Sa 08:00-12:00.")] = ""
+    opening_hours: Annotated[str, describe_field("In OpenStreetMap format: Mo-Fr 08:00-18:00; Sa 08:00-12:00.")] = ""
     place: CoordinatesSchema | None = None
 
 
@@ -185,11 +183,11 @@ class MemberSchema(ApiResponse, frozen=True, kw_only=True):
     listings: Count
     records: Count
     signed_records: Annotated[
-        int | None, describe_field("How many its latest head says there are; null: no head is known.")
+        int | None, describe_field("Record count in the latest signed head; null if no head is known.")
     ]
-    complete: Annotated[bool, describe_field("Whether its latest word is here in full.")]
-    elsewhere: Annotated[tuple[str, ...], describe_field("Collections that this node does not keep.")]
-    as_of_ms: Annotated[int | None, describe_field("When it signed what is here.")]
+    complete: Annotated[bool, describe_field("Whether the latest catalog version is fully synced.")]
+    elsewhere: Annotated[tuple[str, ...], describe_field("Collections that this node does not replicate.")]
+    as_of_ms: Annotated[int | None, describe_field("When the stored catalog version was signed.")]
     age_s: int | None
     state_root: HexHash | None
     profile: ProfileSchema
@@ -200,25 +198,25 @@ class TestimonialMetricSchema(ApiResponse, frozen=True, kw_only=True):
 
     name: str
     unit: str
-    was: Annotated[str | None, describe_field("Before.")]
-    aim: Annotated[str, describe_field("What buyer and seller had agreed to reach.")]
-    reached: Annotated[str | None, describe_field("What was measured last; null: nothing.")]
+    was: Annotated[str | None, describe_field("Baseline value.")]
+    aim: Annotated[str, describe_field("Target agreed by buyer and seller.")]
+    reached: Annotated[str | None, describe_field("Latest measurement; null if there is none.")]
 
 
 class TestimonialSchema(ApiResponse, frozen=True, kw_only=True):
     """A buyer's signed testimonial about a member."""
 
-    key: Annotated[str, describe_field("Names it among those of the member, also in /api/v1/proof/reference.")]
+    key: Annotated[str, describe_field("Unique per member; also used in /api/v1/proof/reference.")]
     member: MemberId
-    buyer: Annotated[MemberId, describe_field("Who has signed it.")]
+    buyer: Annotated[MemberId, describe_field("The member that signed it.")]
     buyer_name: str
-    buyer_status: Annotated[str, describe_field("Its standing in the co-op today, as in the roster.")]
-    is_guest: Annotated[bool, describe_field("Whether that member has signed it for a buyer who is no member.")]
+    buyer_status: Annotated[str, describe_field("The signer's current membership status.")]
+    is_guest: Annotated[bool, describe_field("Whether the member signed it on behalf of a guest.")]
     goal: str
     result: Literal["reached", "partly", "not_reached"]
     text: str
     measures: tuple[TestimonialMetricSchema, ...]
-    minutes: Annotated[Count, describe_field("Of help, as the buyer confirms.")]
+    minutes: Annotated[Count, describe_field("Minutes of help confirmed by the buyer.")]
     at_ms: TimestampMs
     age_s: AgeSeconds
 
@@ -227,9 +225,9 @@ class MemberDetailResponse(MemberSchema, frozen=True, kw_only=True):
     """A member with its testimonials."""
 
     references: Annotated[
-        tuple[TestimonialSchema, ...], describe_field("Those that the member shows, the latest first.")
+        tuple[TestimonialSchema, ...], describe_field("Testimonials that the member publishes, newest first.")
     ]
-    help_minutes: Annotated[Count, describe_field("Of help in all of them.")]
+    help_minutes: Annotated[Count, describe_field("Total minutes of help across all testimonials.")]
 
 
 class MemberListResponse(PaginatedResponse, frozen=True, kw_only=True):
@@ -246,17 +244,17 @@ class RfqSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     member_name: str
-    key: Annotated[str, describe_field("Names it among the member's own.")]
+    key: Annotated[str, describe_field("Unique per member.")]
     title: str
     text: str
-    amount: Annotated[str, describe_field("For people: 200 kg. Empty: not said.")]
+    amount: Annotated[str, describe_field("Formatted for display: 200 kg. Empty if unspecified.")]
     said_ms: TimestampMs
     age_s: AgeSeconds
-    until_ms: Annotated[int | None, describe_field("From then on it is no longer wanted.")]
-    kind: Annotated[str, describe_field("help: it asks for help. offer: it offers help. Empty: goods or services.")]
-    purpose: Annotated[str, describe_field("What it is for.")]
+    until_ms: Annotated[int | None, describe_field("Expiry time.")]
+    kind: Annotated[str, describe_field("help: requests help. offer: offers help. Empty: goods or services.")]
+    purpose: Annotated[str, describe_field("Intended use.")]
     where: str
-    budget: Annotated[PriceSchema | None, describe_field("What it may cost in all.")]
+    budget: Annotated[PriceSchema | None, describe_field("Total budget.")]
 
 
 class RfqListResponse(PaginatedResponse, frozen=True, kw_only=True):
@@ -268,10 +266,10 @@ class RfqListResponse(PaginatedResponse, frozen=True, kw_only=True):
 class ThrottledMemberSchema(ApiResponse, frozen=True, kw_only=True):
     """A member whose updates are deferred because it exceeds the co-op's quota."""
 
-    member: Annotated[MemberId | None, describe_field("null: all who are not on the roster.")]
+    member: Annotated[MemberId | None, describe_field("Null for all non-members together.")]
     name: str
     what: Literal["heads", "statements", "catalogue"]
-    until_ms: Annotated[int | None, describe_field("At least so long; null: until the catalogue is smaller.")]
+    until_ms: Annotated[int | None, describe_field("Earliest end of throttling; null means until the catalog shrinks.")]
     text: str
 
 
@@ -290,15 +288,15 @@ class NodeStatusResponse(ApiResponse, frozen=True, kw_only=True):
 
     version: str
     name: str
-    member: Annotated[MemberId, describe_field("Whose node it is.")]
+    member: Annotated[MemberId, describe_field("The member that operates the node.")]
     is_member: bool
     coop: str | None
     coop_id: HexHash | None
-    page: Annotated[int | None, describe_field("The latest official page of the minute book.")]
-    frontier: Annotated[HexHash, describe_field("Equal on two nodes that have heard the same.")]
+    page: Annotated[int | None, describe_field("Number of the latest finalized block.")]
+    frontier: Annotated[HexHash, describe_field("Equal on two nodes that are in sync.")]
     replica: ReplicaModeName
     coverage: CoverageSchema
-    searchable: Annotated[bool, describe_field("Whether a search finds everything that is stored.")]
+    searchable: Annotated[bool, describe_field("Whether the search index is up to date.")]
     throttled: tuple[ThrottledMemberSchema, ...]
     dropped: tuple[BannedPeerSchema, ...]
 
@@ -306,13 +304,13 @@ class NodeStatusResponse(ApiResponse, frozen=True, kw_only=True):
 class ListingExportRequest(ApiRequest, frozen=True, kw_only=True):
     """Export filter and cursor."""
 
-    member: Annotated[str, Meta(pattern="^([0-9a-f]{40})?$", description="Only of this member.")] = ""
+    member: Annotated[str, Meta(pattern="^([0-9a-f]{40})?$", description="Export only this member's listings.")] = ""
     after: Annotated[
         str,
         Meta(
             pattern="^([0-9a-f]{40}/.+)?$",
             max_length=200,
-            description="Member and sku of the last listing that has come, with a slash between: goes on after it.",
+            description="Resume after this listing, given as member/sku.",
         ),
     ] = ""
 
@@ -320,7 +318,7 @@ class ListingExportRequest(ApiRequest, frozen=True, kw_only=True):
 class ChangeStreamRequest(ApiRequest, frozen=True, kw_only=True):
     """Change stream cursor."""
 
-    after: Annotated[str, Meta(max_length=100, description="As Last-Event-ID, for clients that cannot send it.")] = ""
+    after: Annotated[str, Meta(max_length=100, description="Alternative to the Last-Event-ID header.")] = ""
 
 
 class ChangeEventSchema(ApiResponse, frozen=True, kw_only=True):
@@ -329,8 +327,8 @@ class ChangeEventSchema(ApiResponse, frozen=True, kw_only=True):
     what: Annotated[
         Literal["listing", "catalogue", "page", "vote", "missed"],
         describe_field(
-            "A listing or its stock; so much of a member's catalogue that it is not told one by one; a new official "
-            "page; a vote that has been opened; or more than this node remembers."
+            "listing: a listing or its stock. catalogue: a bulk change to a member's catalog. page: a new "
+            "finalized block. vote: a poll opened. missed: the cursor is older than the retained history."
         ),
     ]
     member: str = ""

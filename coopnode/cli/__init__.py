@@ -66,7 +66,7 @@ __all__ = ["main"]
     type=click.Path(path_type=Path, file_okay=False, readable=False),
     envvar=HOME_ENV_VAR,
     show_envvar=True,
-    help="Data folder of the node; without it ~/.local/share/coopnode.",
+    help="Data directory of the node. Default: ~/.local/share/coopnode.",
 )
 @with_examples("coopnode init --name 'Mill Street Bakery'", "coopnode --home /srv/shop status")
 @click.pass_context

@@ -59,7 +59,9 @@ class CliContext:
         with self.open_client() as client:
             result = client.execute(request)
             if not client.is_running and len(client.call("coop.show")["members"]) > 1:
-                output.print_note("No node is running here: the other members hear of it with the next `coopnode run`.")
+                output.print_note(
+                    "The node is not running. Other members will receive this after the next `coopnode run`."
+                )
         return result
 
     def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
@@ -72,7 +74,9 @@ class CliContext:
         with self.open_client() as client:
             response = client.call(name, **arguments)
             if not client.is_running and len(client.call("coop.show")["members"]) > 1:
-                output.print_note("No node is running here: the other members hear of it with the next `coopnode run`.")
+                output.print_note(
+                    "The node is not running. Other members will receive this after the next `coopnode run`."
+                )
         return response
 
 
@@ -81,7 +85,7 @@ pass_state = click.make_pass_decorator(CliContext)
 
 def json_option(function: F) -> F:
     """Add the `--json` option."""
-    return click.option("--json", "as_json", is_flag=True, help="Print JSON, for scripts.")(function)
+    return click.option("--json", "as_json", is_flag=True, help="Print JSON output.")(function)
 
 
 def with_examples(*lines: str) -> Callable[[F], F]:
@@ -109,7 +113,7 @@ def read_passphrase_from_env() -> str | None:
         try:
             return Path(file).read_text("utf-8").rstrip("\r\n")
         except (OSError, ValueError) as error:
-            raise NodeError(f"The file {file}, which {PASSPHRASE_FILE_ENV_VAR} names, cannot be read.") from error
+            raise NodeError(f"Cannot read the file {file} named by {PASSPHRASE_FILE_ENV_VAR}.") from error
     return os.environ.get(PASSPHRASE_ENV_VAR)
 
 
@@ -154,11 +158,11 @@ def format_user_error(error: Exception) -> str | None:
     if _is_instance_of(error, "coopnode.catalog.search.index", "CorruptIndexError"):
         return str(error)
     if _is_instance_of(error, "coopnode.protocol.errors", "ProtocolError"):
-        return f"This was refused: {error}."
+        return f"Rejected: {error}."
     if isinstance(error, OSError):
         return _format_os_error(error)
     if isinstance(error, UnicodeEncodeError) or isinstance(error.__cause__, UnicodeEncodeError):
-        return "Something in this command is no text in UTF-8. Type it again, and see that your terminal uses UTF-8."
+        return "The command contains text that is not valid UTF-8. Check that your terminal uses UTF-8 and try again."
     return None
 
 
@@ -170,8 +174,8 @@ def _is_instance_of(error: Exception, module: str, name: str) -> bool:
 
 def _format_os_error(error: OSError) -> str | None:
     if error.errno in _DISK_FULL_ERRNOS:
-        return "The disk is full: free some space and try again. Nothing was lost."
+        return "The disk is full. Free some space and try again; no data was lost."
     if error.errno == errno.EPIPE or error.strerror is None:
         return None
     suffix = f" ({os.fsdecode(error.filename)})" if isinstance(error.filename, (str, bytes)) else ""
-    return f"The system refused: {error.strerror}{suffix}."
+    return f"System error: {error.strerror}{suffix}."

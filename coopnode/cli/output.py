@@ -174,7 +174,7 @@ def monitor_progress(label: str) -> Iterator[ProgressMonitor]:
 def format_sync_progress(done: int, total: int, status: dict[str, Any]) -> str:
     """Describe the overall sync progress."""
     if not status["fetching"]:
-        return f"{status['answered']} of {pluralize(status['asked'], 'node')} have told what they know."
+        return f"{status['answered']} of {pluralize(status['asked'], 'node')} have responded."
     totals = status["totals"]
     return (
         f"{pluralize(totals['streams'], 'catalogue')}: "
@@ -200,7 +200,7 @@ def print_sync_status(response: dict[str, Any]) -> None:
         totals = response["totals"]
         done = max(0, totals["records"] - totals["missing"])
         print_line(
-            f"All {len(rows)} catalogues: {_format_transfer(done, totals['records'], totals['bytes_in'], None, totals)}"
+            f"All {len(rows)} catalogs: {_format_transfer(done, totals['records'], totals['bytes_in'], None, totals)}"
         )
 
 
@@ -220,8 +220,8 @@ def print_faults(response: dict[str, Any]) -> None:
     """Print the members whose signed data is inconsistent."""
     for fault in response.get("faults", []):
         print_line(
-            f"{fault['name']} ({fault['member'][:12]}) has signed what contradicts itself: {fault['why']}. "
-            "Its records are shown all the same; only that member can mend it, by publishing again."
+            f"{fault['name']} ({fault['member'][:12]}) has signed inconsistent data: {fault['why']}. Their "
+            "records are still shown. Only that member can fix this, by publishing again."
         )
 
 
@@ -252,7 +252,7 @@ def format_time(time_ms: int) -> str:
     try:
         return datetime.fromtimestamp(time_ms / 1000, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
     except (OverflowError, ValueError, OSError):
-        return "far away"
+        return "out of range"
 
 
 def pluralize(count: int, singular: str, plural: str | None = None) -> str:
@@ -288,9 +288,7 @@ def print_publishing_status(response: dict[str, Any]) -> None:
     elif response["publishing"] != "ready":
         print_note(f"Publishing is {response['publishing']}{reason}")
     if response["publishing"] == "halted" and response["why"].startswith("another node"):
-        print_note(
-            "Two nodes have your keys. Stop the one that shall not go on, then say `coopnode takeover` to the other."
-        )
+        print_note("Two nodes are using your keys. Stop one of them, then run `coopnode takeover` on the other.")
 
 
 def print_alerts(alerts: Iterable[dict[str, Any]]) -> None:

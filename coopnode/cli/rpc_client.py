@@ -120,10 +120,11 @@ class SocketRpcClient:
         try:
             response: Json = msgpack.unpackb(data, raw=False)
         except ValueError as error:
-            raise NodeError("The node made a mistake. Its log says more.") from error
+            raise NodeError("The node returned an invalid response. See its log for details.") from error
         if status != 200:
             raise NodeError(
-                str(response.get("error", "The node refused.")), problem=str(response.get("problem", "error"))
+                str(response.get("error", "The node rejected the request.")),
+                problem=str(response.get("problem", "error")),
             )
         return response
 
@@ -153,9 +154,9 @@ class SocketRpcClient:
             response = connection.getresponse()
             return response.status, response.read()
         except TimeoutError as error:
-            raise NodeError("The node does not answer. It may be very busy: try again, or see its log.") from error
+            raise NodeError("The node did not respond in time. Try again, or check its log.") from error
         except (OSError, HTTPException) as error:
-            raise NodeError("The node stopped before it answered. Start it again: `coopnode run`.") from error
+            raise NodeError("The node stopped before responding. Start it again with `coopnode run`.") from error
         finally:
             connection.close()
 

@@ -171,7 +171,7 @@ class ApiClient(HttpTransport):
             except (*CONNECTION_ERRORS, NodeError) as error:
                 retries = _wait_for_retry(retries, error)
             else:
-                retries = _wait_for_retry(retries, ConnectionError("the node has ended the line"))
+                retries = _wait_for_retry(retries, ConnectionError("the node closed the connection"))
 
 
 def _wait_for_retry(retries: int, error: Exception) -> int:
@@ -179,6 +179,6 @@ def _wait_for_retry(retries: int, error: Exception) -> int:
     if isinstance(error, NodeError) and (retries >= _MAX_RETRIES or error.status not in (429, 503)):
         raise error
     if retries >= _MAX_RETRIES:
-        raise NodeError(f"The line to the node has broken: {error}.", status=503, problem="unreachable") from error
+        raise NodeError(f"Lost the connection to the node: {error}.", status=503, problem="unreachable") from error
     time.sleep(RETRY_DELAY_S)
     return retries + 1

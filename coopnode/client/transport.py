@@ -42,7 +42,7 @@ class HttpTransport:
 
     def post(self, endpoint: ApiEndpoint[ResponseT], payload: ApiRequest, **path_params: str) -> ResponseT:
         """Send a POST request with a JSON body and return the decoded response. Raises NodeError on failure."""
-        assert endpoint.response_type is not None, f"{endpoint.name} answers with bytes"
+        assert endpoint.response_type is not None, f"{endpoint.name} has no JSON response type"
         headers = {"Content-Type": "application/json"}
         with closing(
             self._open(self.build_url(endpoint, None, **path_params), headers, msgspec.json.encode(payload))
@@ -56,7 +56,7 @@ class HttpTransport:
         self, endpoint: ApiEndpoint[ResponseT], params: ApiRequest | None = None, **path_params: str
     ) -> Iterator[ResponseT]:
         """Yield every page of a paginated response."""
-        assert endpoint.response_type is not None, f"{endpoint.name} answers with bytes"
+        assert endpoint.response_type is not None, f"{endpoint.name} has no JSON response type"
         url = self.build_url(endpoint, params, **path_params)
         while url:
             body, link = self._fetch_cached(url)
@@ -103,7 +103,7 @@ class HttpTransport:
     def _open(self, url: str, headers: dict[str, str], body: bytes | None = None) -> http.client.HTTPResponse:
         """Send a request. Raises NodeError on an error response or a connection failure."""
         if not url.startswith(("http://", "https://")):
-            raise NodeError(f"A node's address begins with http:// or https://, not '{url}'.", problem="bad_input")
+            raise NodeError(f"Invalid node URL '{url}': it must start with http:// or https://.", problem="bad_input")
         request = urllib.request.Request(url, body, {"Accept-Encoding": "gzip", **headers})  # noqa: S310 - - scheme checked above
         try:
             response = urllib.request.urlopen(request, timeout=self._timeout_s)  # noqa: S310
@@ -112,7 +112,9 @@ class HttpTransport:
                 return error  # type: ignore[return-value]  # HTTPError has the response interface
             raise _parse_error(error) from None
         except CONNECTION_ERRORS as error:
-            raise NodeError(f"No node answers at {self.url}: {error}.", status=503, problem="unreachable") from error
+            raise NodeError(
+                f"Cannot connect to the node at {self.url}: {error}.", status=503, problem="unreachable"
+            ) from error
         assert isinstance(response, http.client.HTTPResponse)
         return response
 
@@ -126,5 +128,9 @@ def _parse_error(error: urllib.error.HTTPError) -> NodeError:
     try:
         problem = msgspec.json.decode(body, type=ProblemDetails)
     except msgspec.DecodeError:
-        return NodeError(f"This is no node: it answers with status {error.code}.", status=error.code, problem="no_node")
+        return NodeError(
+            f"Unexpected response with status {error.code}. Check that the URL points to a node.",
+            status=error.code,
+            problem="no_node",
+        )
     return NodeError(problem.detail, status=error.code, problem=problem.type.rpartition(":")[2])

@@ -181,11 +181,11 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
     try:
         validation.text(1, MAX_NAME_BYTES)(config.name, "name")
     except ProtocolError as rejection:
-        raise NodeError(f"The settings in {path} cannot be used: {rejection.detail}.") from rejection
+        raise NodeError(f"Invalid settings in {path}: {rejection.detail}.") from rejection
     if not config.host.strip():
         raise NodeError(
-            f"{_describe_source(path, 'host')} must not be empty: 127.0.0.1 is reached from this machine only, "
-            "0.0.0.0 from everywhere."
+            f"{_describe_source(path, 'host')} must not be empty: use 127.0.0.1 for local access only, or "
+            "0.0.0.0 for all interfaces."
         )
     if not 0 <= config.port <= 65535:
         raise NodeError(f"{_describe_source(path, 'port')} must be from 0 to 65535, not {config.port}.")
@@ -201,7 +201,7 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
     try:
         parse_networks(config.trusted_proxies)
     except ValueError as error:
-        raise NodeError(f"{_describe_source(path, 'trusted_proxies')} cannot be used: {error}.") from error
+        raise NodeError(f"{_describe_source(path, 'trusted_proxies')} is invalid: {error}.") from error
     if not 0 <= config.guests_an_hour <= MAX_GUESTS_PER_HOUR:
         raise NodeError(
             f"{_describe_source(path, 'guests_an_hour')} must be from 0 to {MAX_GUESTS_PER_HOUR}, not "
@@ -220,7 +220,7 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
             f"{_describe_source(path, 'email')} must be an address such as shop@example.org, not {config.email!r}."
         )
     if config.smtp_server and not config.email:
-        raise NodeError(f"{_describe_source(path, 'smtp_server')} needs your address beside it, in 'email'.")
+        raise NodeError(f"{_describe_source(path, 'smtp_server')} requires 'email' to be set.")
     for name in ("most_listings", "most_disk_mb", "most_pictures_mb", "most_own_pictures_mb"):
         if getattr(config, name) < 0:
             raise NodeError(f"{_describe_source(path, name)} must be 0 or more, not {getattr(config, name)}.")
@@ -232,8 +232,8 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
         )
     if config.store and not config.store.startswith(("postgresql://", "postgres://")):
         raise NodeError(
-            f"{_describe_source(path, 'store')} must begin with postgresql://, or be empty for a file in the "
-            "data folder."
+            f"{_describe_source(path, 'store')} must begin with postgresql://, or be empty to use SQLite in the "
+            "data directory."
         )
     for name in ("public_url", "webhook_url", "route_server", "hosted_by"):
         url = getattr(config, name)
@@ -241,9 +241,8 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
             raise NodeError(f"{_describe_source(path, name)} must begin with http:// or https://, not {url!r}.")
     if config.public_url and not _is_dialable_url(config.public_url):
         raise NodeError(
-            f"{_describe_source(path, 'public_url')} must be a host and perhaps a port (80, 443 or above 1023), "
-            "such as "
-            f"https://shop.example, not {config.public_url!r}."
+            f"{_describe_source(path, 'public_url')} must be a host with an optional port (80, 443 or above "
+            f"1023), such as https://shop.example, not {config.public_url!r}."
         )
 
 
@@ -261,13 +260,12 @@ def _read_toml(path: Path) -> dict[str, Any]:
     except UnicodeDecodeError as error:
         line = data[: error.start].count(b"\n") + 1
         raise NodeError(
-            f"The settings in {path} cannot be read: a letter in line {line} is not UTF-8. Let your editor save the "
-            "file as UTF-8."
+            f"The settings in {path} cannot be read: line {line} is not valid UTF-8. Save the file as UTF-8."
         ) from error
     except RecursionError as error:
-        raise NodeError(f"The settings in {path} cannot be read: too many brackets lie within each other.") from error
+        raise NodeError(f"The settings in {path} cannot be read: brackets are nested too deeply.") from error
     except ValueError as error:
-        reason = str(error).replace("Cannot overwrite a value", "one of them stands there twice")
+        reason = str(error).replace("Cannot overwrite a value", "a setting is defined twice")
         match = re.search(r"at line ([0-9]+)", reason)
         value = lines[int(match[1]) - 1].decode().partition("=")[2].strip() if match else ""
         raise NodeError(f"The settings in {path} cannot be read: {reason}.{_get_syntax_hint(value)}") from error
@@ -276,9 +274,9 @@ def _read_toml(path: Path) -> dict[str, Any]:
 def _get_syntax_hint(value: str) -> str:
     """Return a hint for an invalid TOML value. Never quotes the value, which may be a password."""
     if value.lower() in ("true", "false", "yes", "no", "on", "off"):
-        return " Write true or false, in small letters."
+        return " Use true or false, in lowercase."
     if value[:1].isalpha() or value[:1] in _SMART_QUOTES:
-        return ' Texts stand in straight quotes, "like this".'
+        return ' Strings need straight quotes, "like this".'
     return ""
 
 
@@ -297,7 +295,7 @@ def parse_networks(texts: tuple[str, ...]) -> tuple[IPv4Network | IPv6Network, .
     """Parse IP addresses and networks. Raises ValueError for invalid input or a /0 network."""
     parsed = tuple(ip_network(text, strict=False) for text in texts)
     if any(network.prefixlen == 0 for network in parsed):
-        raise ValueError("everybody could then speak for others; name the proxy's own address")
+        raise ValueError("this would let any client spoof its address; specify the proxy's address")
     return parsed
 
 
@@ -308,7 +306,7 @@ def is_email_address(text: str) -> bool:
 
 def save_config(path: Path, config: NodeConfig) -> None:
     """Write all settings to the file."""
-    lines = ["# Settings of this coopnode. See docs/configuration.md.", ""]
+    lines = ["# coopnode settings. See the configuration reference in the documentation.", ""]
     for setting in fields(NodeConfig):
         value = getattr(config, setting.name)
         lines.append(f"{setting.name} = {format_toml_value(value)}")
@@ -333,10 +331,10 @@ def format_toml_value(value: Any) -> str:
 
 
 _TYPE_DESCRIPTIONS = {
-    str: "a text in quotes",
-    int: "a whole number",
+    str: "a quoted string",
+    int: "an integer",
     bool: "true or false",
-    tuple: 'a list of texts in quotes, such as ["one", "two"]',
+    tuple: 'a list of quoted strings, such as ["one", "two"]',
 }
 _SCOPE_SETTINGS = ("replica_members", "replica_regions", "replica_collections", "replica_max_records")
 
@@ -367,8 +365,8 @@ def _validate_replica(path: Path, config: NodeConfig) -> None:
     active = [name for name in _SCOPE_SETTINGS if getattr(config, name)]
     if active and config.replica != ReplicaMode.SCOPED:
         raise NodeError(
-            f"{_describe_source(path, active[0])} has no effect while 'replica' is \"{config.replica}\": "
-            'set replica = "scoped", or empty it.'
+            f"{_describe_source(path, active[0])} has no effect while 'replica' is \"{config.replica}\": set "
+            'replica = "scoped" or clear it.'
         )
     if not 0 <= config.replica_max_records <= MAX_INT:
         raise NodeError(
@@ -381,10 +379,10 @@ def _validate_replica(path: Path, config: NodeConfig) -> None:
             parse_region(text)
     except ProtocolError as rejection:
         raise NodeError(
-            f"{_describe_source(path, 'replica_collections')} cannot be used: {rejection.detail}."
+            f"{_describe_source(path, 'replica_collections')} is invalid: {rejection.detail}."
         ) from rejection
     except ValueError as error:
-        raise NodeError(f"{_describe_source(path, 'replica_regions')} cannot be used: {error}.") from error
+        raise NodeError(f"{_describe_source(path, 'replica_regions')} is invalid: {error}.") from error
 
 
 def _validate_monitoring(path: Path, config: NodeConfig) -> None:

@@ -69,8 +69,8 @@ class DataDirectory:
             except KeyError:
                 owner = f"#{uid}"
             raise NodeError(
-                f"Only its owner may open {self.path}. Type the same as that account: "
-                f"sudo -u {owner} coopnode --home {self.path} ..."
+                f"Only its owner can access {self.path}. Run the command as that account: sudo -u {owner} "
+                f"coopnode --home {self.path} ..."
             )
 
     def check_exists(self) -> None:
@@ -80,13 +80,13 @@ class DataDirectory:
                 self.finish_restore()
         if not self.exists() and SERVICE_DATA_DIR.is_dir() and self.path != SERVICE_DATA_DIR:
             raise NodeError(
-                f"There is no node in {self.path}. That of this machine's service is in {SERVICE_DATA_DIR}: "
-                f"sudo -u {SERVICE_DATA_DIR.name} coopnode --home {SERVICE_DATA_DIR} ..."
+                f"There is no node in {self.path}. The system service's node is in {SERVICE_DATA_DIR}: sudo -u "
+                f"{SERVICE_DATA_DIR.name} coopnode --home {SERVICE_DATA_DIR} ..."
             )
         if not self.exists():
             raise NodeError(
-                f"There is no node in {self.path}. Set one up with: coopnode init --name 'Your shop' "
-                "(or name its folder with --home)."
+                f"There is no node in {self.path}. Create one with: coopnode init --name 'Your shop' (or select "
+                "its data directory with --home)."
             )
 
     def get_used_bytes(self) -> int:
@@ -109,7 +109,7 @@ class DataDirectory:
             mkdir_durably(self.path)
             self.path.chmod(0o700)
         except OSError as error:
-            raise NodeError(f"The folder {self.path} cannot be made: {error.strerror}.") from error
+            raise NodeError(f"Cannot create the directory {self.path}: {error.strerror}.") from error
 
     @property
     def is_restoring(self) -> bool:
@@ -192,14 +192,14 @@ class DirectoryLock:
         try:
             self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
-            raise NodeError(f"The data folder {path.parent} cannot be used: {error.strerror}.") from error
+            raise NodeError(f"Cannot use the data directory {path.parent}: {error.strerror}.") from error
         try:
             fcntl.flock(self._fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
             os.close(self._fd)
             raise NodeError(
-                f"Another process is using the data folder {path.parent}. If a node runs there, commands reach it "
-                "by themselves; otherwise wait for the other command to end."
+                f"Another process is using the data directory {path.parent}. If a node is running there, "
+                "commands connect to it automatically; otherwise wait for the other command to finish."
             ) from error
 
     def release(self) -> None:
@@ -227,7 +227,7 @@ def _check_owner(path: Path) -> None:
         name = pwd.getpwuid(owner).pw_name
     except KeyError:
         name = f"#{owner}"
-    raise NodeError(f"The data folder {path} belongs to '{name}'. Put before the command: sudo -u '{name}'")
+    raise NodeError(f"The data directory {path} belongs to '{name}'. Prefix the command with: sudo -u '{name}'")
 
 
 def mkdir_durably(path: Path, *, mode: int = 0o777) -> None:

@@ -105,7 +105,7 @@ def format_datetime(time_ms: int) -> str:
     try:
         time = datetime.fromtimestamp(time_ms / 1000, UTC)
     except (OverflowError, ValueError, OSError):
-        return _("a far future")
+        return _("the far future")
     return f"{format_date(time)}, {time:%H:%M} UTC"
 
 

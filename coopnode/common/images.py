@@ -34,9 +34,9 @@ def resize_image(data: bytes, max_side_px: int) -> bytes:
         with Image.open(BytesIO(data), formats=tuple(MAX_PIXELS)) as image:
             image_format = "JPEG" if image.format == "MPO" else image.format  # phones append a second image to a JPEG
             if image.width * image.height > MAX_PIXELS.get(image_format or "", 0):
-                raise InvalidInputError("This picture is too large: make it smaller first.")
+                raise InvalidInputError("This image is too large. Resize it first.")
             if image_format == "JPEG" and data.count(_JPEG_SCAN_MARKER) > MAX_JPEG_SCANS:
-                raise ValueError("it is drawn over and over")
+                raise ValueError("too many JPEG scans")
             image.thumbnail((max_side_px, max_side_px))  # decodes a JPEG at reduced size
             rgba = ImageOps.exif_transpose(image).convert("RGBA")
             flattened = Image.new("RGB", rgba.size, "white")  # otherwise black text is invisible on a dark page
@@ -46,9 +46,7 @@ def resize_image(data: bytes, max_side_px: int) -> bytes:
     except InvalidInputError:
         raise
     except Exception as error:  # malformed files make Pillow raise many exception types
-        raise InvalidInputError(
-            "This is not a picture that can be read: take a JPEG, PNG, WebP or GIF file."
-        ) from error
+        raise InvalidInputError("This image cannot be read. Use a JPEG, PNG, WebP or GIF file.") from error
     return output.getvalue()
 
 

@@ -79,11 +79,9 @@ def parse_price(text: str, currency: str, *, decimal: str | None = None) -> int:
     else:
         separators = decimal
     price = parse_number(_strip_currency(text, currency), decimal=separators)
-    price_minor = _scale_exactly(
-        price, places, f"'{_excerpt(text)}' has more than {places} decimals, which {currency} does not have"
-    )
+    price_minor = _scale_exactly(price, places, f"'{_excerpt(text)}' has too many decimals: {currency} allows {places}")
     if price_minor > MAX_PRICE_MINOR:
-        raise ParseError(f"'{_excerpt(text)}' is more than a price may be")
+        raise ParseError(f"'{_excerpt(text)}' exceeds the maximum price")
     return price_minor
 
 
@@ -109,7 +107,7 @@ def parse_quantity(text: str, *, decimal: str | None = None) -> int:
     quantity = parse_number(text, decimal=decimal)
     quantity_milli = _scale_exactly(quantity, 3, f"'{_excerpt(text)}' has more than three decimals")
     if quantity_milli > MAX_QUANTITY_MILLI:
-        raise ParseError(f"'{_excerpt(text)}' is more than a quantity may be")
+        raise ParseError(f"'{_excerpt(text)}' exceeds the maximum quantity")
     return quantity_milli
 
 
@@ -200,8 +198,8 @@ def _split_number(number: str, decimal: str | None) -> tuple[str, str]:
     if _is_ambiguous(number, separator):
         if decimal is None:
             raise ParseError(
-                f"'{number}' can be read as {integer}{fraction} or as {integer}.{fraction}: "
-                f"write {integer}{fraction}, or a number of decimals other than three"
+                f"'{number}' is ambiguous: it could mean {integer}{fraction} or {integer}.{fraction}. Write "
+                f"{integer}{fraction}, or use more or fewer than three decimals"
             )
         if separator not in decimal:
             return integer + fraction, ""

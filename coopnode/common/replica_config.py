@@ -62,8 +62,8 @@ def parse_region(text: str) -> ReplicaRegion:
     except ValueError:
         pass
     raise ValueError(
-        f"{text!r} is not a region: give two letters of a country, such as DE, "
-        "or latitude, longitude and kilometres around, such as 52.52,13.40,30"
+        f"{text!r} is not a region: use a two-letter country code such as DE, or latitude, longitude and radius "
+        "in kilometers such as 52.52,13.40,30"
     )
 
 
@@ -143,7 +143,7 @@ def resolve_member_names(
             resolved.add(matches[0])
         elif matches:
             listing = ", ".join(member_id.hex()[:12] for member_id in matches)
-            problems.append(f"'{text}' fits {len(matches)} members: write the beginning of an id instead ({listing})")
+            problems.append(f"'{text}' matches {len(matches)} members: use an ID prefix instead ({listing})")
         else:
-            problems.append(f"no member is called '{text}', and no member id begins so, as far as is known here")
+            problems.append(f"no known member has the name or ID prefix '{text}'")
     return frozenset(resolved), problems

@@ -34,9 +34,9 @@ def describe_field(text: str) -> Meta:
 
 Count = Annotated[int, Meta(ge=0)]
 TimestampMs = Annotated[int, describe_field("Milliseconds since 1970-01-01 UTC.")]
-AgeSeconds = Annotated[int, Meta(ge=0, description="Whole seconds, when the answer was made.")]
+AgeSeconds = Annotated[int, Meta(ge=0, description="Age in whole seconds at the time of the response.")]
 DurationMs = Annotated[int, Meta(ge=0, description="Milliseconds.")]
-MemberId = Annotated[str, Meta(pattern="^[0-9a-f]{40}$", description="A member's id.")]
+MemberId = Annotated[str, Meta(pattern="^[0-9a-f]{40}$", description="Member ID.")]
 HexHash = Annotated[str, Meta(pattern="^[0-9a-f]{64}$")]
 Flag = Annotated[int, Meta(ge=0, le=1, description="1: yes.")]
 
@@ -56,16 +56,16 @@ class EmptyRequest(ApiRequest, frozen=True, kw_only=True):
 class PaginationRequest(ApiRequest, frozen=True, kw_only=True):
     """Pagination parameters."""
 
-    limit: Annotated[int, Meta(ge=1, le=MAX_ROWS, description="How many.")] = DEFAULT_ROWS
-    offset: Annotated[int, Meta(ge=0, le=MAX_ROW_OFFSET, description="How many to pass over.")] = 0
+    limit: Annotated[int, Meta(ge=1, le=MAX_ROWS, description="Maximum number of results.")] = DEFAULT_ROWS
+    offset: Annotated[int, Meta(ge=0, le=MAX_ROW_OFFSET, description="Number of results to skip.")] = 0
 
 
 class PaginatedResponse(ApiResponse, frozen=True, kw_only=True):
     """One page of a list."""
 
-    total: Annotated[int, Meta(ge=0, description="How many there are in all.")]
-    limit: Annotated[int, describe_field("As asked.")]
-    offset: Annotated[int, describe_field("As asked.")]
+    total: Annotated[int, Meta(ge=0, description="Total number of results.")]
+    limit: Annotated[int, describe_field("The requested limit.")]
+    offset: Annotated[int, describe_field("The requested offset.")]
 
 
 @cache

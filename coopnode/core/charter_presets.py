@@ -26,7 +26,7 @@ class CharterPreset:
 
 def _build_worker_preset() -> CharterPreset:
     return CharterPreset(
-        "businesses that know each other; everybody votes", DEFAULT_RULES, {"fee_bp": 0, "seconders": 1}
+        "businesses that know each other; every member votes", DEFAULT_RULES, {"fee_bp": 0, "seconders": 1}
     )
 
 
@@ -45,7 +45,7 @@ def _build_retail_preset() -> CharterPreset:
     }
     rules = {name: replace(rule, quorum_bp=quorums.get(name, rule.quorum_bp)) for name, rule in DEFAULT_RULES.items()}
     policy: dict[str, PolicyValue] = {"fee_bp": 100, "seconders": 5, "dormant_ms": 90 * DAY_MS, "teller_seats": 10}
-    return CharterPreset("shops and their customers' co-ops, with hundreds of members or more", rules, policy)
+    return CharterPreset("retailers and consumer co-ops with hundreds of members or more", rules, policy)
 
 
 def _build_food_preset() -> CharterPreset:
@@ -54,10 +54,10 @@ def _build_food_preset() -> CharterPreset:
         "fee_bp": 200,
         "seconders": 2,
         "attesters": 2,
-        "criterion_local": "Does it grow, make or process at least half of what it sells within 100 km?",
-        "criterion_sustainable": "Would you buy its goods knowing how they are made?",
+        "criterion_local": "Does this member grow, make or process at least half of what they sell within 100 km?",
+        "criterion_sustainable": "Would you buy this member's products, knowing how they are made?",
     }
-    return CharterPreset("growers, makers and shops of food that vouch for each other", DEFAULT_RULES, policy)
+    return CharterPreset("food growers, producers and shops that attest each other", DEFAULT_RULES, policy)
 
 
 def _build_distributors_preset() -> CharterPreset:
@@ -68,7 +68,7 @@ def _build_distributors_preset() -> CharterPreset:
         charter.NUMBER: VotingRule(14 * DAY_MS, 7 * DAY_MS, 5_000, 5_000, 30 * DAY_MS),
     }
     return CharterPreset(
-        "wholesalers and importers; newcomers are admitted by vote",
+        "wholesalers and importers; new members are admitted by vote",
         rules,
         {"fee_bp": 50, "seconders": 2, "admission": "vote"},
     )
@@ -78,7 +78,7 @@ def _build_fast_preset() -> CharterPreset:
     """Build the preset without notice or waiting periods."""
     rules = {name: VotingRule(0, 1_000, 0, rule.threshold_bp, 0) for name, rule in DEFAULT_RULES.items()}
     policy: dict[str, PolicyValue] = {"fee_bp": 0, "wait_ms": 0, "late_ms": 0, "settle_ms": 500, "reconvene_ms": 5_000}
-    return CharterPreset("for trying out: decisions take seconds; not for real votes", rules, policy)
+    return CharterPreset("for testing: decisions take seconds; not for real votes", rules, policy)
 
 
 CHARTER_PRESETS: Mapping[str, CharterPreset] = {

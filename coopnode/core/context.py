@@ -156,8 +156,8 @@ class NodeContext:
         """Return the membership. Raises NodeError if this node belongs to no co-op."""
         if self.ingest.membership is None:
             raise NodeError(
-                "This node belongs to no co-op yet. Found one with `coopnode coop found NAME`, "
-                "or join one with `coopnode coop join INVITATION`."
+                "This node does not belong to a co-op yet. Create one with `coopnode coop found NAME` or join "
+                "one with `coopnode coop join INVITATION`."
             )
         return self.ingest.membership
 
@@ -340,7 +340,7 @@ class NodeContext:
     def create_coop(self, tx: Transaction, name: str, preset: charter_presets.CharterPreset) -> PostCommit:
         """Create a co-op with this member as its only founder."""
         if self.membership is not None:
-            raise NodeError(f"This node belongs to the co-op '{self.membership.roster.name}' already.")
+            raise NodeError(f"This node already belongs to the co-op '{self.membership.roster.name}'.")
         identity = self.keys.identity
         body = blocks.encode_genesis_body(
             name=name,
@@ -358,7 +358,7 @@ class NodeContext:
         try:
             self.import_genesis(tx, bundle, hashlib.sha256(body).digest())
         except ProtocolError as error:
-            raise InvalidInputError(f"The co-op cannot be founded: {error.detail}.") from error
+            raise InvalidInputError(f"Cannot create the co-op: {error.detail}.") from error
         return self.process_pending(tx)
 
     def import_genesis(self, tx: Transaction, bundle: bytes, coop_id: bytes) -> None:
@@ -439,7 +439,7 @@ class NodeContext:
             return PostCommit()
         result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])
         if result.item is None:
-            raise NodeError(f"The new key was refused: {result.detail}.")
+            raise NodeError(f"The new key was rejected: {result.detail}.")
         tx.meta.set_int("own_epoch", identity.decode_identity_statement(new_keys.identity_log[-1]).epoch)
         post_commit = PostCommit(own_items=[result.item])
         post_commit.merge(self.process_pending(tx))
@@ -451,10 +451,12 @@ class NodeContext:
         """Raise NodeError if this member cannot publish right now."""
         if not self.is_member:
             if self.publisher.is_awaiting_key_vote(self.require_membership()):
-                raise NodeError("The members have not voted for your new key yet: `coopnode key show` says what to do.")
+                raise NodeError(
+                    "The members have not approved your new key yet. Run `coopnode key show` for the next steps."
+                )
             if self.member_id in self.require_membership().roster.members:
-                raise NodeError("This member has left the co-op or was expelled. Only a vote can take it in again.")
-            raise NodeError("This node is not a member: the tellers have not signed a page that admits it.")
+                raise NodeError("This member has left the co-op or was expelled. Readmission requires a vote.")
+            raise NodeError("This node is not a member: the tellers have not finalized a block that admits it.")
         if self.publisher.phase is PublisherPhase.HALTED:
             raise NodeError(
                 f"Publishing has stopped: {self.publisher.halt_reason}. Stop the other node, then run `coopnode "
@@ -467,7 +469,7 @@ class NodeContext:
         try:
             return self.consensus.publish_statement(tx, kind, fields)
         except ProtocolError as error:
-            message = f"This {kind} cannot be made: {error.detail}."
+            message = f"Invalid {kind}: {error.detail}."
             raise InvalidInputError(message, problem=error.reason.value) from error
 
 

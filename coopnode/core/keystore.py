@@ -114,10 +114,10 @@ def rotate_keys(
     if new_keys.identity.current.key != keys.derive_public_key(new_signing):
         if recovery_seed is None:
             raise NodeError(
-                "The keys of this node have no say any more: they were replaced with the recovery key. Do that here as "
-                "well, with the latest sheet of paper: `coopnode key rotate --recovery`."
+                "This node's keys are no longer valid: they were replaced using the recovery key. Do the same "
+                "here with the latest recovery sheet: `coopnode key rotate --recovery`."
             )
-        raise NodeError("This recovery key does not belong to this member. Check the sheet of paper.")
+        raise NodeError("This recovery key does not belong to this member. Check the recovery sheet.")
     return new_keys
 
 
@@ -210,7 +210,7 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
         if content["sealed"]:
             if passphrase is None:
                 raise WrongPassphraseError(
-                    "The keys of this node are sealed. Give the passphrase at the prompt or in COOPNODE_PASSPHRASE."
+                    "This node's keys are encrypted. Enter the passphrase at the prompt or set COOPNODE_PASSPHRASE."
                 )
             cipher = ChaCha20Poly1305(derive_passphrase_key(passphrase, _decode_base64(content["salt"])))
             secret = cipher.decrypt(_decode_base64(content["nonce"]), secret, b"coopnode keys v1")
@@ -229,11 +229,11 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
             and keys.derive_public_key(member_keys.signing_seed) == current_key
         )
     except InvalidTag as error:
-        raise WrongPassphraseError("The passphrase is wrong. Nothing was changed; try again.") from error
+        raise WrongPassphraseError("Wrong passphrase. Nothing was changed; try again.") from error
     except (KeyError, ValueError, TypeError, RecursionError, ProtocolError) as error:
-        raise NodeError(f"{path} is damaged. Put your backup of it in its place.") from error
+        raise NodeError(f"{path} is damaged. Restore it from your backup.") from error
     if not matches:  # a single flipped bit in the seed would make all our signatures invalid
-        raise NodeError(f"{path} is damaged. Put your backup of it in its place.")
+        raise NodeError(f"{path} is damaged. Restore it from your backup.")
     return member_keys
 
 
@@ -251,7 +251,7 @@ def parse_claim(text: str) -> IdentityStatement:
         )
     except (ValueError, ProtocolError) as error:
         raise NodeError(
-            f"This is not a whole line for a new key: it begins with '{CLAIM_PREFIX}'. Copy it again."
+            f"The key claim is invalid or incomplete. Copy the whole line, starting with '{CLAIM_PREFIX}'."
         ) from error
 
 
@@ -267,9 +267,9 @@ def parse_recovery_key(text: str) -> bytes:
     try:
         data = base64.b32decode(compact + "=" * (-len(compact) % 8))
     except ValueError as error:
-        raise NodeError("The recovery key has a character that cannot be in it. Check the sheet of paper.") from error
+        raise NodeError("The recovery key contains an invalid character. Check the recovery sheet.") from error
     if len(data) != 35 or _sha256(data[:32])[:3] != data[32:]:
-        raise NodeError("The recovery key was not copied right: its check does not fit. Check the sheet of paper.")
+        raise NodeError("The recovery key has an invalid checksum. Check the recovery sheet.")
     return data[:32]
 
 
@@ -277,11 +277,11 @@ def _read_key_file(path: Path) -> dict[str, Any]:
     try:
         content = json.loads(path.read_bytes())
     except OSError as error:
-        raise NodeError(f"The key file {path} cannot be read: {error.strerror}.") from error
+        raise NodeError(f"Cannot read the key file {path}: {error.strerror}.") from error
     except (ValueError, RecursionError) as error:
-        raise NodeError(f"{path} is damaged. Put your backup of it in its place.") from error
+        raise NodeError(f"{path} is damaged. Restore it from your backup.") from error
     if not isinstance(content, dict):
-        raise NodeError(f"{path} is damaged. Put your backup of it in its place.")
+        raise NodeError(f"{path} is damaged. Restore it from your backup.")
     return content
 
 
@@ -327,7 +327,7 @@ def decrypt_secret(member_keys: MemberKeys, ciphertext: bytes, label: str) -> by
             ciphertext[:12], ciphertext[12:], label.encode()
         )
     except (InvalidTag, ValueError) as error:
-        raise SecretDecryptionError("It was sealed with keys that this node has no more.") from error
+        raise SecretDecryptionError("It was encrypted with keys that this node no longer has.") from error
 
 
 def _derive_vault_key(member_keys: MemberKeys) -> bytes:

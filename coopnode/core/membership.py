@@ -103,12 +103,12 @@ def _load_snapshot(tx: Transaction, initial: CoopMembership) -> CoopMembership:
         return initial
     slot, data = stored
     certificate = tx.blocks.get_by_slot(slot)
-    assert certificate is not None, "a state is kept together with its page"
+    assert certificate is not None, "a snapshot is stored together with its block"
     try:
         block = next(candidate for candidate in blocks.decode_certificate(certificate).blocks if candidate.slot == slot)
         return replace(initial, roster=snapshot.restore_state(decode(data, len(data)), initial.genesis, block))
     except ProtocolError as error:
-        log.warning("the state that was kept is damaged (%s): going through all pages of the minute book", error)
+        log.warning("The state snapshot is damaged (%s); replaying all blocks", error)
         return initial
 
 

@@ -26,7 +26,7 @@ def publish_records(
             for collection, key, value in rows
         ]
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be published: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(f"Cannot publish: {error.detail}.", problem=error.reason.value) from error
     tx.pending_edits.add(encoded)
     check_listing_quota(tx, context)
     return context.publish(tx)
@@ -50,8 +50,8 @@ def check_listing_quota(tx: Transaction, context: NodeContext) -> None:
                 added_count += (value is not None) - (tx.catalogs.get(stream, collection, key) is not None)
     if added_count > 0 and listing_count + added_count > context.config.most_listings:
         raise InvalidInputError(
-            f"This would be {listing_count + added_count} articles, and the host of your shop lets you list "
-            f"{context.config.most_listings}. Ask it for more, or list fewer."
+            f"This would bring you to {listing_count + added_count} products, but your host allows "
+            f"{context.config.most_listings}. Ask your host for a higher limit, or list fewer products."
         )
 
 
@@ -60,7 +60,7 @@ def check_disk_quota(context: NodeContext) -> None:
     max_mb = context.config.most_disk_mb
     if max_mb and context.data_dir.get_used_bytes() > max_mb * 1_000_000:
         raise NodeError(
-            "Your shop has used up the space that its host gives it. Remove something, or ask your host for more.",
+            "Your shop has used up its storage space. Remove something, or ask your host for more.",
             status=507,
             problem="no_space",
         )

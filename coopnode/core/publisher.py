@@ -254,7 +254,9 @@ class CatalogPublisher:
         if identity.is_frozen:  # a vote may still decide in favor of our key
             return self._key_match_cache[1] and self.get_epoch(tx) <= identity.current.epoch
         if not self._key_match_cache[1] and self.phase is not PublisherPhase.HALTED:
-            self.halt(tx, "the co-op has another key of this member on record; put the key file that has it here")
+            self.halt(
+                tx, "the co-op has a different key on record for this member; install the key file that contains it"
+            )
         return self._key_match_cache[1]
 
     def update_phase(self, tx: Transaction, membership: CoopMembership | None) -> None:

@@ -105,14 +105,14 @@ def _validate_arguments(function: LegacyOperation, arguments: Mapping[str, Any])
         msgspec.convert({name: value for name, value in arguments.items() if name in schema.__struct_fields__}, schema)
         for name in arguments.keys() - set(schema.__struct_fields__):
             if extra_type is None:
-                raise InvalidInputError(f"The node did not understand this: there is no '{name[:40]}' here.")
+                raise InvalidInputError(f"Invalid request: unknown argument '{name[:40]}'.")
             msgspec.convert({name: arguments[name]}, dict[str, extra_type])  # type: ignore[valid-type]
     except msgspec.ValidationError as error:
         path_match = _ERROR_PATH.search(str(error))
         problem = str(error)[: path_match.start()] if path_match else str(error)
         problem = f"{problem[:1].lower()}{problem[1:]}".replace("`", "'")
         prefix = f"'{path_match[1]}': " if path_match else ""
-        raise InvalidInputError(f"The node did not understand this: {prefix}{problem}.") from None
+        raise InvalidInputError(f"Invalid request: {prefix}{problem}.") from None
 
 
 def _validate_storable(arguments: object) -> None:
@@ -128,14 +128,12 @@ def _validate_storable(arguments: object) -> None:
         elif isinstance(value, list | tuple):
             stack += value
         elif type(value) is int and abs(value) > _MAX_INTEGER:
-            raise InvalidInputError("The node did not understand this: a number in it is too large.")
+            raise InvalidInputError("Invalid request: a number is too large.")
         elif type(value) is str and not value.isascii():
             try:
                 value.encode()
             except UnicodeEncodeError:  # a lone surrogate, which terminals produce for undecodable input
-                raise InvalidInputError(
-                    "The node did not understand this: a text in it has signs that are none."
-                ) from None
+                raise InvalidInputError("Invalid request: a text contains invalid characters.") from None
 
 
 @cache
@@ -157,7 +155,7 @@ def require_operation(name: str) -> RegisteredOperation:
     """Return the operation called `name`. Raises NodeError if there is none."""
     registered = OPERATIONS.get(name)
     if registered is None:
-        raise NodeError(f"'{name}' is not an operation of this node.", status=404, problem="not_found")
+        raise NodeError(f"Unknown operation '{name}'.", status=404, problem="not_found")
     return registered
 
 
@@ -166,14 +164,14 @@ def parse_date_ms(text: str) -> int:
     try:
         return int(datetime.strptime(text.strip(), "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000
     except ValueError:
-        raise InvalidInputError("Write the day like 2026-12-31.") from None
+        raise InvalidInputError("Enter the date in the form 2026-12-31.") from None
 
 
 def parse_money(text: str) -> tuple[int, str]:
     """Parse "1200 EUR" into (minor units, ISO 4217 code). Raises InvalidInputError."""
     amount, _, currency = text.strip().rpartition(" ")
     if not re.fullmatch("[A-Za-z]{3}", currency) or not amount:
-        raise InvalidInputError("Write an amount with its currency, such as 1200 EUR.")
+        raise InvalidInputError("Enter an amount with its currency, such as 1200 EUR.")
     try:
         return parse_price(amount, currency.upper()), currency.upper()
     except ParseError as error:
@@ -187,5 +185,5 @@ def parse_member_id(text: str) -> bytes:
     except ValueError:
         member_id = b""
     if len(member_id) != MEMBER_ID_BYTES:
-        raise NotFoundError("A member id has 40 hex digits.")
+        raise NotFoundError("A member ID must have 40 hex digits.")
     return member_id

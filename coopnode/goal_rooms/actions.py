@@ -84,7 +84,7 @@ def run_action(actor: RoomActor, name: str, form: object) -> list[ChangeDict]:
     """Return the changes for an action and its raw input. Raises InvalidInputError or NotFoundError."""
     if name not in ROOM_ACTIONS:
         raise NotFoundError(
-            f"Nobody can '{truncate_input(name)}' in a room. What can be done: {', '.join(ROOM_ACTIONS)}."
+            f"Unknown room action '{truncate_input(name)}'. Available actions: {', '.join(ROOM_ACTIONS)}."
         )
     return ROOM_ACTIONS[name](actor, parsing.normalize_input(name, ACTION_FIELDS[name], form))
 
@@ -95,7 +95,7 @@ def run_action(actor: RoomActor, name: str, form: object) -> list[ChangeDict]:
 @room_action("say", "text", "about")
 def post_message(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Post a chat message: `text`, and optionally `about`, the key of an item."""
-    change: ChangeDict = {"do": ChangeKind.CHAT, "text": require_text(form, "text", "Write what you want to say.")}
+    change: ChangeDict = {"do": ChangeKind.CHAT, "text": require_text(form, "text", "Enter a message.")}
     if get_text(form, "about"):
         change["about"] = _resolve_any_item(actor.room, get_text(form, "about")).key
     return [change]
@@ -104,9 +104,9 @@ def post_message(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 @room_action("remove", "who", "why")
 def remove_participant(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Remove a participant: `who` and `why`."""
-    party = parsing.resolve_participant(actor.room, require_text(form, "who", "Say who."))
+    party = parsing.resolve_participant(actor.room, require_text(form, "who", "Choose a participant."))
     if party == actor.room.buyer:
-        raise InvalidInputError("The buyer cannot be removed: it is the buyer's room.")
+        raise InvalidInputError("The buyer owns the room and cannot be removed.")
     return [{"do": ChangeKind.REMOVE, "who": party, "why": get_text(form, "why")}]
 
 
@@ -114,7 +114,7 @@ def remove_participant(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 def leave_room(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Leave the room: `why`."""
     if actor.party == actor.room.buyer:
-        raise InvalidInputError("You are the buyer: say how it has ended, and the room is closed.")
+        raise InvalidInputError("The buyer cannot leave. Close the room by recording the outcome instead.")
     return [{"do": ChangeKind.LEAVE, "why": get_text(form, "why")}]
 
 
@@ -130,7 +130,7 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     pending, adopted = get_pending_proposals(actor.room), actor.room.adopted_proposal
     current = pending[-1].terms if pending else {} if adopted is None else adopted.terms
     terms: ChangeDict = {
-        "goal": get_text(form, "goal") or require_text(current, "goal", "Say what shall be reached."),
+        "goal": get_text(form, "goal") or require_text(current, "goal", "Enter a goal."),
         "measures": parsing.parse_metrics(form["measures"]) if "measures" in form else current.get("measures", []),
     }
     for name in ("problem", "constraints"):
@@ -142,9 +142,9 @@ def propose_goal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     elif "budget" not in form and "currency" in current:
         terms |= {name: current[name] for name in ("budget_minor", "currency")}
     if any(proposal.terms == terms for proposal in pending):
-        raise InvalidInputError("This is proposed already: sign it, or change something.")
+        raise InvalidInputError("This has already been proposed. Sign it or make a change.")
     if not pending and current == terms:
-        raise InvalidInputError("This is what you have agreed on already.")
+        raise InvalidInputError("This goal has already been agreed.")
     return [{"do": ChangeKind.PROPOSE, "terms": terms, **_get_reason_field(form)}]
 
 
@@ -157,7 +157,7 @@ def sign_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 @room_action("decline", "why", "proposal")
 def decline_proposal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Decline a proposal, giving a reason in `why`."""
-    reason = require_text(form, "why", "Say why not: the others read it.")
+    reason = require_text(form, "why", "Enter a reason for declining. The other participants will see it.")
     return [{"do": ChangeKind.DECLINE, "proposal": _resolve_proposal(actor, form).proposal_id, "why": reason}]
 
 
@@ -169,7 +169,7 @@ def _resolve_proposal(actor: RoomActor, form: ActionInput) -> GoalProposal:
     else:
         pending = [proposal for proposal in pending if is_unanswered_by(proposal, actor.party)]
     if not pending:
-        raise InvalidInputError("No proposal waits for your answer here.")
+        raise InvalidInputError("No proposal is waiting for your response.")
     return pending[-1]
 
 
@@ -191,10 +191,10 @@ def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     ).items():
         new_rows[canonical_names.get(name.casefold(), name)] = value
     if sum(map(bool, new_rows.values())) > MAX_SCENARIO_ROWS:
-        raise InvalidInputError(f"A scenario has at most {MAX_SCENARIO_ROWS} rows: split it.")
+        raise InvalidInputError(f"A scenario can have at most {MAX_SCENARIO_ROWS} rows. Split it into several.")
     rows = {ROW_PREFIX + name: value for name, value in (dict.fromkeys(old_rows, "") | new_rows).items()}
     fields = {
-        "name": get_required_field(form, "name", existing, "Give the scenario a name."),
+        "name": get_required_field(form, "name", existing, "Enter a name for the scenario."),
         **pick_text_fields(form, "text"),
     }
     [change] = build_put_change(actor, SCENARIO, existing, diff_fields(existing, fields | rows))
@@ -208,7 +208,7 @@ def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 @room_action("choose", "key", "why")
 def choose_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Choose the scenario `key` with a reason in `why`, replacing any earlier choice."""
-    chosen = resolve_item(actor.room, require_text(form, "key", "Say which scenario."), SCENARIO)
+    chosen = resolve_item(actor.room, require_text(form, "key", "Choose a scenario."), SCENARIO)
     previous = [other for other in actor.room.iter_items(SCENARIO) if other.get("chosen") and other is not chosen]
     deselections = [
         {"do": ChangeKind.PUT, "what": SCENARIO, "key": other.key, "set": {"chosen": False}} for other in previous
@@ -229,7 +229,7 @@ def save_task(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """
     existing = get_edited_item(actor, form, TASK)
     fields: ChangeDict = {
-        "title": get_required_field(form, "title", existing, "Say what is to be done."),
+        "title": get_required_field(form, "title", existing, "Enter a title for the task."),
         **pick_text_fields(form, "text", "needs"),
     }
     if "who" in form:
@@ -254,7 +254,7 @@ def save_task(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 def save_promise(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Add a promise, or edit one by `key`: `text`, `who` (the assignee) and `due`."""
     existing = get_edited_item(actor, form, PROMISE)
-    fields: ChangeDict = {"text": get_required_field(form, "text", existing, "Say what was promised.")}
+    fields: ChangeDict = {"text": get_required_field(form, "text", existing, "Describe what was promised.")}
     if "who" in form:
         fields["who"] = parsing.resolve_assignee(actor.room, form)
     if "due" in form:
@@ -265,9 +265,13 @@ def save_promise(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 @room_action("take", "key", "taken", "why")
 def answer_promise(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Accept the promise `key`, or decline it with `taken` = "no" and a reason in `why`."""
-    item = resolve_item(actor.room, require_text(form, "key", "Say which promise."), PROMISE)
+    item = resolve_item(actor.room, require_text(form, "key", "Choose a promise."), PROMISE)
     is_declined = bool(get_text(form, "taken")) and not get_bool(form, "taken")
-    reason = require_text(form, "why", "Say why not: the others read it.") if is_declined else get_text(form, "why")
+    reason = (
+        require_text(form, "why", "Enter a reason for declining. The other participants will see it.")
+        if is_declined
+        else get_text(form, "why")
+    )
     return [
         {
             "do": ChangeKind.PUT,
@@ -292,10 +296,10 @@ def record_reading(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     ]
     if len(matches) != 1:
         raise InvalidInputError(
-            f"Say which measure: {', '.join(metric_names)}." if metric_names else "No measures are agreed on yet."
+            f"Choose a metric: {', '.join(metric_names)}." if metric_names else "No metrics have been agreed yet."
         )
     unit = next(metric.get("unit", "") for metric in terms["measures"] if metric["name"] == matches[0]) if terms else ""
-    value = parsing.normalize_decimal(require_text(form, "value", "Say what was measured."), unit)
+    value = parsing.normalize_decimal(require_text(form, "value", "Enter the measured value."), unit)
     on_ms = get_date_ms(form, "on")
     fields = {"measure": matches[0], "value": value, "on_ms": actor.now_ms if on_ms is None else on_ms}
     return build_put_change(actor, READING, None, {**fields, **diff_fields(None, pick_text_fields(form, "text"))})
@@ -306,7 +310,7 @@ def save_issue(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Report an issue (`text`, `who`, `due`), or resolve one by `key` with an `answer`."""
     existing = get_edited_item(actor, form, ISSUE)
     fields: ChangeDict = {
-        "text": get_required_field(form, "text", existing, "Say what is wrong."),
+        "text": get_required_field(form, "text", existing, "Describe the issue."),
         **pick_text_fields(form, "answer"),
     }
     if "who" in form:
@@ -321,7 +325,9 @@ def save_issue(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 @room_action("hours", "hours", "who", "on", "text")
 def log_hours(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Log hours of help: `hours` (such as 1.5), `who` (default the actor), `on` (default today), `text`."""
-    minutes = parsing.parse_hours(require_text(form, "hours", "Say how many hours, such as 1.5."), MAX_LOGGED_HOURS)
+    minutes = parsing.parse_hours(
+        require_text(form, "hours", "Enter the number of hours, such as 1.5."), MAX_LOGGED_HOURS
+    )
     helper = parsing.resolve_assignee(actor.room, form) or actor.party
     on_ms = get_date_ms(form, "on")
     fields = {"minutes": minutes, "who": helper, "on_ms": actor.now_ms if on_ms is None else on_ms}
@@ -331,7 +337,7 @@ def log_hours(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 @room_action("offer", "text", "price", "until", "goods")
 def make_offer(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Make an offer: `text`, `price` (free text), `until` and `goods` (the actor's own SKUs)."""
-    fields: ChangeDict = {"text": require_text(form, "text", "Say what you offer.")}
+    fields: ChangeDict = {"text": require_text(form, "text", "Describe your offer.")}
     if get_line(form, "price"):
         fields["price"] = get_line(form, "price")
     if get_text(form, "until"):
@@ -346,14 +352,14 @@ def resolve_conflict(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
     Without `whose`, the current value is kept.
     """
-    item = _resolve_any_item(actor.room, require_text(form, "key", "Say what."))
+    item = _resolve_any_item(actor.room, require_text(form, "key", "Choose an item."))
     register = item.fields.get(get_text(form, "field"))
     if register is None or not register.conflicts:
-        raise InvalidInputError("This is settled already.")
+        raise InvalidInputError("This conflict has already been resolved.")
     names = {participant.party: participant.name for participant in actor.room.participants.values()}
     candidates = [write.value for write in register.conflicts if names.get(write.author) == get_text(form, "whose")]
     if get_text(form, "whose") and not candidates:
-        raise InvalidInputError("Those words have changed meanwhile: look again.")
+        raise InvalidInputError("The value has changed in the meantime. Refresh and try again.")
     value = candidates[-1] if candidates else register.current.value
     return [{"do": ChangeKind.PUT, "what": item.kind, "key": item.key, "set": {get_text(form, "field"): value}}]
 
@@ -361,14 +367,14 @@ def resolve_conflict(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 @room_action("drop", "key")
 def delete_item(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Delete the item `key`. It remains in the history."""
-    item = _resolve_any_item(actor.room, require_text(form, "key", "Say what."))
+    item = _resolve_any_item(actor.room, require_text(form, "key", "Choose an item."))
     return [{"do": ChangeKind.PUT, "what": item.kind, "key": item.key, "set": {DELETED_FIELD: True}}]
 
 
 @room_action("close", "result", "why")
 def close_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Close the goal: `result` (reached, partly, not_reached) and `why`."""
-    reason = require_text(form, "why", "Say in a word why: it helps everybody next time.")
+    reason = require_text(form, "why", "Briefly explain the outcome. It helps everyone next time.")
     return [{"do": ChangeKind.CLOSE, "result": re.sub("[ -]", "_", get_text(form, "result").lower()), "why": reason}]
 
 
@@ -376,7 +382,10 @@ def close_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
 def start_next_goal(_: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """Start the next goal, `title`, with the same participants."""
     return [
-        {"do": ChangeKind.NEXT_GOAL, "title": " ".join(require_text(form, "title", "Say what comes next.").split())}
+        {
+            "do": ChangeKind.NEXT_GOAL,
+            "title": " ".join(require_text(form, "title", "Enter a title for the next goal.").split()),
+        }
     ]
 
 

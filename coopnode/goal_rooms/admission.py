@@ -120,15 +120,15 @@ def _check_admission(mailbox: MessageBox, letter: DirectMessage) -> None:
         return
     if not rooms.has_room(room_id):
         if rooms.count_rooms_with_member(mailbox.context.env.now_ms() - DAY_MS, sender) >= MAX_NEW_ROOMS_PER_DAY:
-            raise ProtocolError(RejectionReason.QUOTA, "too many new rooms have come from you today")
+            raise ProtocolError(RejectionReason.QUOTA, "daily limit of new rooms from this sender reached")
         return
     count, size = rooms.get_size(room_id)
     if count >= MAX_ROOM_ENTRIES or size >= MAX_ROOM_BYTES:
-        raise ProtocolError(RejectionReason.QUOTA, "this room is full here")
+        raise ProtocolError(RejectionReason.QUOTA, "this room is full on this node")
     loaded, causal_order = load_room(mailbox.tx, room_id)
     if loaded is None:
         if size >= MAX_ROOTLESS_BYTES and all(decoded.entry.parents for decoded in _decode_entries(letter)):
-            raise ProtocolError(RejectionReason.QUOTA, "the beginning of this room has not come here yet")
+            raise ProtocolError(RejectionReason.QUOTA, "the first entry of this room has not arrived yet")
         return
     # Cap each member's share, so that one member cannot fill the room for everyone.
     if (
@@ -138,7 +138,7 @@ def _check_admission(mailbox: MessageBox, letter: DirectMessage) -> None:
         )
         >= MAX_ROOM_CHANGES
     ):
-        raise ProtocolError(RejectionReason.QUOTA, "this room is full here")
+        raise ProtocolError(RejectionReason.QUOTA, "this room is full on this node")
     offered = [decoded for decoded in _decode_entries(letter) if decoded.entry.entry_id not in loaded.entries]
     buyer_entries = [
         decoded for decoded in offered if decoded.entry.author == loaded.room.buyer and _is_authentic(mailbox, decoded)
@@ -147,22 +147,20 @@ def _check_admission(mailbox: MessageBox, letter: DirectMessage) -> None:
         offered
         and get_room_membership(loaded, mailbox.context.member_id, buyer_entries) is RoomMembership.NEVER_INVITED
     ):
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "nobody here was invited into this room")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "no one on this node was invited to this room")
     new = [decoded for decoded in offered if decoded.entry.entry_id not in causal_order.missing]
     if not new:
         return
     if get_room_membership(loaded, sender, buyer_entries) is not RoomMembership.ACTIVE:
         raise ProtocolError(RejectionReason.NOT_A_PARTY, "you are not in this room")
     if _get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR:
-        raise ProtocolError(
-            RejectionReason.QUOTA, "you have written so much that rests on old entries: the rest is taken in an hour"
-        )
+        raise ProtocolError(RejectionReason.QUOTA, "too many entries with old parents; retry in an hour")
     incoming, pending = _count_changes_by_member(new), _pending_changes.setdefault(mailbox, Counter())
     exceeds_quota = any(
         pending[room_id, decoded] + count > service.MAX_MEMBER_CHANGES for decoded, count in incoming.items()
     )
     if exceeds_quota or any(loaded.is_over_quota(decoded) for decoded in incoming):
-        raise ProtocolError(RejectionReason.QUOTA, "there is as much of one member in this room as it takes")
+        raise ProtocolError(RejectionReason.QUOTA, "a member has reached their quota in this room")
     pending.update({(room_id, decoded): count for decoded, count in incoming.items()})
 
 

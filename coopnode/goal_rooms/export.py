@@ -45,7 +45,7 @@ def export_room(
 ) -> tuple[Json, PostCommit]:
     """Export a room as Markdown (`text`), or with *form* json as `whole` and `history`."""
     if form not in EXPORT_FORMATS:
-        raise InvalidInputError(f"A room is exported as one of: {', '.join(EXPORT_FORMATS)}.")
+        raise InvalidInputError(f"The export format must be one of: {', '.join(EXPORT_FORMATS)}.")
     loaded, party = service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
     view = views.serialize_room(loaded.room, party, CatalogReader(tx, context), context.env.now_ms(), max_chat=None)
     history = list(serialize_history(loaded.room))
@@ -137,7 +137,7 @@ def _format_time(time_ms: int | None, pattern: str = "%Y-%m-%d %H:%M") -> str:
     try:
         return "" if time_ms is None else datetime.fromtimestamp(time_ms / 1000, UTC).strftime(pattern)
     except (OverflowError, ValueError, OSError):
-        return _("a far future")
+        return _("far in the future")
 
 
 # Markdown
@@ -147,23 +147,23 @@ def render_markdown(view: Json, history: Sequence[Json]) -> str:
     """Render a room view and its history as Markdown."""
     writer = _MarkdownWriter()
     writer.add_heading(1, escape_inline(view["title"]))
-    writer.add_facts((_("Begun"), _format_time(view["begun_ms"])), (_("Seen by"), view["me"]))
+    writer.add_facts((_("Created"), _format_time(view["begun_ms"])), (_("Viewed by"), view["me"]))
     for outcome in filter(None, (view["closing"], *reversed(view["before"]))):
-        writer.add_heading(2, _("How it has ended"))
+        writer.add_heading(2, _("Outcome"))
         writer.add_facts(
             (_("Result"), _format_result(outcome["result"])),
-            (_("When"), _format_time(outcome["at_ms"])),
+            (_("Date"), _format_time(outcome["at_ms"])),
             (_("Goal"), outcome["title"]),
         )
         writer.add_quote(outcome["why"])
         writer.add_quote(outcome["goal"] if outcome["goal"] != outcome["title"] else "", _("Goal"))
     if view["terms"] is not None:
-        writer.add_heading(2, _("Goal and measures"))
+        writer.add_heading(2, _("Goal and metrics"))
         _write_proposal(writer, view["terms"], view["measures"])
     if view["measured_before"]:
-        writer.add_heading(2, _("Measured for goals before"))
+        writer.add_heading(2, _("Readings for earlier goals"))
     writer.add_table(
-        (_("Measure"), _("Day"), _("Measured"), _("By"), _("Remark")),
+        (_("Metric"), _("Date"), _("Value"), _("By"), _("Note")),
         (
             (
                 reading["measure"],
@@ -176,14 +176,14 @@ def render_markdown(view: Json, history: Sequence[Json]) -> str:
         ),
     )
     for proposal in view["proposals"]:
-        writer.add_heading(2, _("Proposed, and not signed by all"))
+        writer.add_heading(2, _("Proposal awaiting signatures"))
         _write_proposal(writer, proposal, proposal["measures"])
     _write_scenarios(writer, view["scenarios"])
     _write_plan(writer, view)
     _write_follow_up(writer, view)
-    writer.add_heading(2, _("People"))
+    writer.add_heading(2, _("Participants"))
     for proposal in view["people"]:
-        state = "" if proposal["is_in"] else _("not here any more")
+        state = "" if proposal["is_in"] else _("no longer in the room")
         writer.add_item(
             proposal["name"],
             (_("Role"), proposal["role"]),
@@ -191,11 +191,11 @@ def render_markdown(view: Json, history: Sequence[Json]) -> str:
             ("", state),
             ("", proposal["why"]),
         )
-    writer.add_heading(2, _("Talk"))
+    writer.add_heading(2, _("Chat"))
     for proposal in view["talk"]:
         writer.add_item(proposal["who"], ("", _format_time(proposal["at_ms"])), text=proposal["text"])
     writer.add_heading(2, _("History"))
-    writer.add_paragraph(_("Everything that was written, with what was written over and what has changed nothing."))
+    writer.add_paragraph(_("All changes, including overwritten and rejected ones."))
     for proposal in history:
         writer.add_item(proposal["who"], ("", _format_time(proposal["at_ms"])), *_describe_history_record(proposal))
     return writer.render()
@@ -258,7 +258,7 @@ def _write_proposal(writer: _MarkdownWriter, proposal: Json, metrics: Sequence[J
     writer.add_facts(
         (_("Budget"), proposal["budget"] and proposal["budget"]["text"]),
         (_("Proposed by"), f"{proposal['who']}, {_format_time(proposal['at_ms'])}"),
-        (_("Why"), proposal["why"]),
+        (_("Reason"), proposal["why"]),
         *(
             (_("Signed by"), f"{signature['who']}, {_format_time(signature['at_ms'])}")
             for signature in proposal["signed"]
@@ -267,7 +267,7 @@ def _write_proposal(writer: _MarkdownWriter, proposal: Json, metrics: Sequence[J
         *((_("Declined by"), f"{refusal['who']}: {refusal['why']}") for refusal in proposal["declined"]),
     )
     writer.add_table(
-        (_("Measure"), _("Unit"), _("From"), _("To"), _("Until"), _("Now"), _("How it is measured")),
+        (_("Metric"), _("Unit"), _("From"), _("To"), _("Due"), _("Current"), _("Measurement method")),
         (
             (
                 metric["name"],
@@ -283,7 +283,7 @@ def _write_proposal(writer: _MarkdownWriter, proposal: Json, metrics: Sequence[J
     )
     readings = [(metric["name"], reading) for metric in metrics for reading in metric.get("readings", ())]
     writer.add_table(
-        (_("Measure"), _("Day"), _("Measured"), _("By"), _("Remark")),
+        (_("Metric"), _("Date"), _("Value"), _("By"), _("Note")),
         (
             (
                 name,
@@ -307,7 +307,7 @@ def _write_scenarios(writer: _MarkdownWriter, scenarios: Sequence[Json]) -> None
         )
         writer.add_quote(scenario["text"])
         writer.add_table(
-            (_("Line"), _("As written"), _("Low"), _("Likely"), _("High")),
+            (_("Row"), _("Formula"), _("Low"), _("Likely"), _("High")),
             (
                 (row["name"], row["said"], row["low"], row["likely"], row["high"] or row["trouble"])
                 for row in scenario["rows"]
@@ -325,33 +325,33 @@ def _write_plan(writer: _MarkdownWriter, view: Json) -> None:
             task["title"],
             ("", _("milestone") if task["milestone"] else ""),
             *(
-                (_("State"), task["state"]),
-                (_("Who"), task["who"]),
-                (_("Until"), format_date(task["due_ms"])),
-                (_("After"), after),
+                (_("Status"), task["state"]),
+                (_("Assignee"), task["who"]),
+                (_("Due"), format_date(task["due_ms"])),
+                (_("Depends on"), after),
             ),
             *((_("Evidence"), evidence) for evidence in task["evidence"]),
             *_describe_conflicts(task),
             text=task["text"],
         )
         if task["needs"]:
-            writer.add_quote(task["needs"], _("Needed for it"))
+            writer.add_quote(task["needs"], _("Supplies needed"))
     if view["promises"]:
         writer.add_heading(2, _("Promises"))
     for task in view["promises"]:
-        taken = {"yes": _("taken on"), "no": _("not taken on")}.get(task["taken"], _("not answered"))
+        taken = {"yes": _("accepted"), "no": _("declined")}.get(task["taken"], _("not answered"))
         details = [
-            (_("Who"), task["who"]),
-            (_("Until"), format_date(task["due_ms"])),
+            (_("Assignee"), task["who"]),
+            (_("Due"), format_date(task["due_ms"])),
             ("", taken),
-            (_("Why"), task["why"]),
+            (_("Reason"), task["why"]),
         ]
         writer.add_item(task["author"], *details, *_describe_conflicts(task), text=task["text"])
     if view["orders"]:
         writer.add_heading(2, _("Orders"))
     titles = {task["key"]: task["title"] for task in view["tasks"]}
     writer.add_table(
-        (_("Order"), _("Number"), _("From"), _("State"), _("Total"), _("For")),
+        (_("Order"), _("Number"), _("Seller"), _("Status"), _("Total"), _("Task")),
         (
             (
                 order["title"],
@@ -368,7 +368,11 @@ def _write_plan(writer: _MarkdownWriter, view: Json) -> None:
         writer.add_heading(2, _("Offers"))
     for task in view["offers"]:
         goods = ", ".join(listing["sku"] for listing in task["goods"])
-        details = [(_("Price"), task["price"]), (_("Until"), format_date(task["until_ms"])), (_("Articles"), goods)]
+        details = [
+            (_("Price"), task["price"]),
+            (_("Valid until"), format_date(task["until_ms"])),
+            (_("Products"), goods),
+        ]
         writer.add_item(task["author"], *details, text=task["text"])
 
 
@@ -380,26 +384,26 @@ def _write_follow_up(writer: _MarkdownWriter, view: Json) -> None:
         solved = _("solved") if issue["state"] == "solved" else _("open")
         details = (
             ("", solved),
-            (_("Who"), issue["who"]),
-            (_("Until"), format_date(issue["due_ms"])),
-            (_("Answer"), issue["answer"]),
+            (_("Assignee"), issue["who"]),
+            (_("Due"), format_date(issue["due_ms"])),
+            (_("Resolution"), issue["answer"]),
         )
         writer.add_item(issue["author"], *details, *_describe_conflicts(issue), text=issue["text"])
     if view["renewals"]:
-        writer.add_heading(2, _("What runs out"))
+        writer.add_heading(2, _("Renewals"))
     for issue in view["renewals"]:
-        answer = {"next": _("it is the next goal"), "end": _("it ends")}.get(issue["answer"], "")
+        answer = {"next": _("becomes the next goal"), "end": _("not renewed")}.get(issue["answer"], "")
         facts = (
-            (_("Until"), format_date(issue["ends_ms"])),
-            (_("Who"), issue["who"]),
+            (_("Expires"), format_date(issue["ends_ms"])),
+            (_("Provider"), issue["who"]),
             ("", answer),
-            (_("Why"), issue["why"]),
+            (_("Reason"), issue["why"]),
         )
         writer.add_item(issue["title"], *facts, *_describe_conflicts(issue), text=issue["text"])
     if view["hours"]:
         writer.add_heading(2, _("Hours of help"))
     writer.add_table(
-        (_("Day"), _("Who"), _("Hours"), _("Remark")),
+        (_("Date"), _("Name"), _("Hours"), _("Note")),
         (
             (format_date(log_item["on_ms"]), log_item["who"], f"{log_item['minutes'] / 60:.2f}", log_item["text"])
             for log_item in view["hours"]
@@ -411,7 +415,7 @@ def _describe_conflicts(item: Json) -> Iterator[tuple[str, object]]:
     """Yield an item's conflicting edits."""
     for conflict in item["beside"]:
         yield (
-            _("At the same time"),
+            _("Conflicting edit"),
             f"{conflict['who']}: {conflict['field'].removeprefix(ROW_PREFIX)} = {_format_field(conflict)}",
         )
 
@@ -440,7 +444,7 @@ def _describe_history_record(record: Json) -> Iterator[tuple[str, object]]:
     """Yield the labeled parts of a history record. A rejected change may have any shape."""
     change = record["change"]
     if record["is_kept_from_us"]:
-        yield "", _("talk from before your time")
+        yield "", _("chat from before you joined")
     for name, value in change.items():
         if name in ("set", "add", "drop") and isinstance(value, Mapping):
             for field, new in value.items():
@@ -455,7 +459,7 @@ def _describe_history_record(record: Json) -> Iterator[tuple[str, object]]:
         elif name not in _ID_FIELDS:
             yield _format_field_name(name), _format_field({"field": name, "value": value})
     if record["ignored"]:
-        yield _("It has changed nothing"), record["ignored"]
+        yield _("Rejected"), record["ignored"]
 
 
 def _or_dash(value: object) -> object:

@@ -33,7 +33,7 @@ def find_free_seat(context: NodeContext, room: GoalRoom | None) -> int:
     for seat in range(MEMBER_SEAT + 1, MAX_SEAT + 1):
         if seat not in taken:
             return seat
-    raise InvalidInputError("No more guests can come into this room by this node.")
+    raise InvalidInputError("No more guests can join this room through this site.")
 
 
 def issue_guest_token(tx: Transaction, context: NodeContext, room_id: bytes, seat: int, email: str = "") -> str:
@@ -50,9 +50,7 @@ def require_guest_by_token(tx: Transaction, token: str) -> RoomGuestRow:
     """Return the guest who owns a token. Raises NotFoundError."""
     guest = tx.goal_rooms.get_guest(_hash_token(token))
     if guest is None:
-        raise NotFoundError(
-            "There is no room under this link (any more). Whoever runs the shop at this address can make you a new one."
-        )
+        raise NotFoundError("This room link is invalid or has expired. Ask the operator of this shop for a new one.")
     return guest
 
 

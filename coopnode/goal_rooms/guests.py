@@ -84,7 +84,9 @@ def parse_email(text: str) -> str:
     """Return a validated email address, or "" if empty. Raises InvalidInputError."""
     email = text.strip()
     if email and not is_email_address(email):
-        raise InvalidInputError(f"'{truncate_input(email)}' is no e-mail address: write one like rosa@example.org.")
+        raise InvalidInputError(
+            f"'{truncate_input(email)}' is not a valid email address. Enter one such as rosa@example.org."
+        )
     return email
 
 
@@ -94,9 +96,9 @@ def set_guest_email(tx: Transaction, guest: RoomGuestRow, email: str) -> tuple[J
     It can be set only once; otherwise a link holder could make this node email arbitrary addresses.
     """
     if guest.email:
-        raise InvalidInputError("This node knows an address of yours already.")
+        raise InvalidInputError("Your email address has already been set.")
     if not parse_email(email):
-        raise InvalidInputError("Write your e-mail address.")
+        raise InvalidInputError("Enter your email address.")
     tx.goal_rooms.save_guest(replace(guest, email=parse_email(email)))
     return {"email": parse_email(email)}, PostCommit()
 
@@ -116,10 +118,10 @@ def _resolve_guest(rows: list[Json], guest: str) -> Json:
     matches = [row for row in matches if row["name"].casefold() == query] or matches
     if not matches:
         raise NotFoundError(
-            f"Your node has no guest '{truncate_input(guest)}' in such a room. `coopnode room guests` lists them all."
+            f"No guest '{truncate_input(guest)}' was found in a matching room. See `coopnode room guests`."
         )
     if len(matches) > 1:
-        raise InvalidInputError("Several guests could be meant: write more of the name, and the id of the room.")
+        raise InvalidInputError("Several guests match. Enter more of the name and the room ID.")
     return matches[0]
 
 

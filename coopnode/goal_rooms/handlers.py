@@ -183,7 +183,7 @@ def _send_message(mailbox: MessageBox, room_id: bytes, member_id: bytes, body: d
 def _validate_message(letter: DirectMessage, _: DirectMessage | None) -> None:
     """Reject a message that is malformed or not from one member's node to another's."""
     if len(letter.recipients) != 1 or letter.author[-1] or letter.recipients[0][-1]:
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "entries of a room go from one member's node to another's")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "room entries must go from one member's node to another's")
     validation.check_fields(
         letter.body,
         {"room": validation.binary(ROOM_ID_BYTES)},
@@ -216,7 +216,7 @@ def _ingest_entries(mailbox: MessageBox, room_id: bytes, letter: DirectMessage) 
         try:
             result = service.ingest_entry(mailbox, room_id, data, payload)
         except ProtocolError as error:
-            log.warning("an entry of room %s was not taken: %s", room_id.hex(), error)
+            log.warning("Rejected an entry of room %s: %s", room_id.hex(), error)
             continue
         if result is not None:
             room_entry, is_new = result

@@ -83,7 +83,7 @@ def open_room(
     context.require_member()
     mailbox, clean_title = MessageBox(tx, context), " ".join(title.split())
     if not clean_title:
-        raise InvalidInputError("Say in a few words what it is about.")
+        raise InvalidInputError("Enter a short title.")
     display_name = " ".join(name.split()) or CatalogReader(tx, context).get_member_name(context.member_id)
     loaded = service.create_room(mailbox, clean_title, display_name, seat=seat, rfq_key=wanted)
     for member in invite or ():
@@ -131,9 +131,9 @@ def invite_participant(
     )
     token, guest_seat = "", MEMBER_SEAT
     if role not in (RoomRole.SELLER, RoomRole.EXPERT, RoomRole.PARTNER):
-        raise InvalidInputError("Somebody is let in as seller, expert or partner.")
+        raise InvalidInputError("The role must be seller, expert or partner.")
     if bool(member.strip()) == bool(guest.strip()):
-        raise InvalidInputError("Name either a member, or a guest who gets a link.")
+        raise InvalidInputError("Specify either a member or a guest.")
     if member.strip():
         loaded = _invite_member(mailbox, loaded, member, RoomRole(role), history_access, seat)
     else:
@@ -142,9 +142,7 @@ def invite_participant(
             participant.is_active and participant.name.casefold() == " ".join(guest.split()).casefold()
             for participant in participants
         ):
-            raise InvalidInputError(
-                "Somebody in this room is called so already: write a name that tells the two apart."
-            )
+            raise InvalidInputError("Someone in this room already has this name. Choose a different one.")
         guest_seat = guest_links.find_free_seat(context, loaded.room)
         # Create the link first, because the invitation email contains it.
         token = guest_links.issue_guest_token(tx, context, loaded.room_id, guest_seat, guests.parse_email(email))
@@ -168,7 +166,7 @@ def delete_room(tx: Transaction, context: NodeContext, *, room: str) -> tuple[Js
         loaded.room.outcome is None
         and loaded.room.get_active_participant(messages.make_party_id(context.member_id)) is not None
     ):
-        raise InvalidInputError("Leave the room first, or close it: the others still count on you.")
+        raise InvalidInputError("Leave or close the room before deleting it.")
     current, _ = service.load_room(tx, loaded.room_id)  # A former participant sees only an old state.
     participants = [] if current is None or current.room.outcome is not None else current.room.participants.values()
     guests = [
@@ -178,7 +176,7 @@ def delete_room(tx: Transaction, context: NodeContext, *, room: str) -> tuple[Js
     ]
     if guests and not tx.goal_rooms.is_removed(loaded.room_id):
         raise InvalidInputError(
-            f"Your node writes there for {', '.join(guests)}, who would lose the room. Wait until it is closed."
+            f"Your node hosts {', '.join(guests)} in this room, who would lose access. Wait until it is closed."
         )
     testimonial_operations.archive_testimonials(tx, context, loaded)
     tx.goal_rooms.delete_room(loaded.room_id)
@@ -200,7 +198,7 @@ def open_room_as_guest(
 ) -> tuple[Json, PostCommit]:
     """Open a room for a guest buyer and return its private link. Raises InvalidInputError or NodeError."""
     if not name.strip():
-        raise InvalidInputError("Say what the others shall call you.")
+        raise InvalidInputError("Enter your name.")
     seat = MEMBER_SEAT + 1
     view, post_commit = open_room(tx, context, title=title, invite=invite, goal=goal, name=name, seat=seat)
     token = guest_links.issue_guest_token(tx, context, bytes.fromhex(view["room"]), seat, guests.parse_email(email))
@@ -217,7 +215,7 @@ def _apply_action(
 ) -> tuple[LoadedRoom, list[ChangeDict]]:
     actor = RoomActor(mailbox.tx, mailbox.context, loaded.room, messages.make_party_id(mailbox.context.member_id, seat))
     if loaded.room.get_active_participant(actor.party) is None:
-        raise InvalidInputError("You are not in this room any more. You can read it as it was, and forget it.")
+        raise InvalidInputError("You are no longer in this room. You can still read its earlier contents or delete it.")
     changes = actions.run_action(actor, action, form)
     return service.append_entry(mailbox, loaded, *changes, seat=seat), changes
 

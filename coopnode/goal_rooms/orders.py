@@ -50,7 +50,7 @@ def attach_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
 
     `order` has one order number, ID or cart link per line. An order that is already attached moves to the given task.
     """
-    queries = require_text(form, "order", "Say which order: by its number, or by the link of its basket.")
+    queries = require_text(form, "order", "Enter an order number or the link to your order.")
     order_rows = {
         order_row.thread_id: order_row
         for line in queries.splitlines()
@@ -73,7 +73,7 @@ def attach_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
         elif task_key is not None and existing.get("task") != task_key:
             changes.append(_build_order_change(existing.key, {"task": task_key}))
     if not changes:
-        raise InvalidInputError("This hangs on the plan already.")
+        raise InvalidInputError("This order is already attached to the plan.")
     return changes
 
 
@@ -206,7 +206,7 @@ def post_order_updates(mailbox: MessageBox) -> None:
             if loaded is not None:
                 service.append_entry(mailbox, loaded, *changes, seat=seat)
         except (InvalidInputError, NodeError) as error:  # Unexpected, but it must not block message delivery.
-            log.warning("room %s was not told of its orders: %s", room_id.hex(), error)
+            log.warning("Could not post order updates to room %s: %s", room_id.hex(), error)
             mailbox.tx.goal_rooms.unlink_orders(room_id, seat)
 
 
@@ -225,10 +225,10 @@ def _resolve_orders(actor: RoomActor, query: str) -> Sequence[OrderRow]:
     if order_rows:
         return order_rows
     if is_guest:
-        raise NotFoundError("There are no orders of yours under this link.")
+        raise NotFoundError("No orders of yours were found for this link.")
     order_row = order_operations.find_order(tx, query, "")
     if order_row.side == OrderSide.SELLER and order_row.member_id not in get_active_members(actor.room):
-        raise InvalidInputError("Its buyer is not in this room: only who has bought can show it here.")
+        raise InvalidInputError("The order's buyer is not in this room, so it cannot be shared here.")
     return [order_row]
 
 

@@ -39,11 +39,13 @@ def normalize_input(action: str, names: Sequence[str], form: object) -> ActionIn
     Raises InvalidInputError for unknown fields, so that typos are not silently ignored.
     """
     if not isinstance(form, Mapping):
-        raise InvalidInputError(f"Send what belongs to '{action}' by the names of its fields: {', '.join(names)}.")
+        raise InvalidInputError(f"The input for '{action}' must be an object with these fields: {', '.join(names)}.")
     fields: dict[str, Any] = {}
     for name, value in form.items():
         if name not in names:
-            raise InvalidInputError(f"'{action}' has no field '{truncate_input(name)}'. It has: {', '.join(names)}.")
+            raise InvalidInputError(
+                f"'{action}' has no field '{truncate_input(name)}'. Valid fields: {', '.join(names)}."
+            )
         is_list = isinstance(value, list | tuple) and name in LIST_FIELDS | MULTILINE_FIELDS
         values = (
             [
@@ -68,7 +70,7 @@ def _normalize_metric(value: object) -> Any:
     if not isinstance(value, Mapping):
         return _normalize_scalar("measures", value)
     if not value.keys() <= set(_METRIC_FIELDS):
-        raise InvalidInputError(f"A measure has these fields: {', '.join(_METRIC_FIELDS)}.")
+        raise InvalidInputError(f"A metric can only have these fields: {', '.join(_METRIC_FIELDS)}.")
     return {name: _normalize_scalar(name, part) for name, part in value.items()}
 
 
@@ -85,9 +87,9 @@ def _normalize_scalar(name: str, value: object) -> str:
     except ValueError:  # A lone surrogate or an integer too long to format.
         string = None
     if string is None and name in LIST_FIELDS | MULTILINE_FIELDS:
-        raise InvalidInputError(f"'{name}' is sent as a text, or as a list of texts.")
+        raise InvalidInputError(f"'{name}' must be a string or a list of strings.")
     if string is None:
-        raise InvalidInputError(f"'{name}' is sent as a text.")
+        raise InvalidInputError(f"'{name}' must be a string.")
     return string
 
 
@@ -113,7 +115,7 @@ def get_bool(form: ActionInput, name: str) -> bool:
     """Parse a checkbox or yes/no field. Raises InvalidInputError for other values."""
     value = get_text(form, name).casefold()
     if value and value not in _BOOLEANS:
-        raise InvalidInputError(f"'{name}' is yes or no, not '{truncate_input(value)}'.")
+        raise InvalidInputError(f"'{name}' must be yes or no, not '{truncate_input(value)}'.")
     return bool(value) and _BOOLEANS[value]
 
 
@@ -122,7 +124,7 @@ def get_date_ms(form: ActionInput, name: str) -> int | None:
     value = get_text(form, name)
     at_ms = parse_date_ms(value) if value else None
     if at_ms is not None and at_ms < 0:
-        raise InvalidInputError("This day is too long ago: write one like 2026-12-31.")
+        raise InvalidInputError("This date is too far in the past. Enter a date such as 2026-12-31.")
     return at_ms
 
 
@@ -157,8 +159,8 @@ def parse_hours(hours: str, max_hours: int, min_minutes: int = 1) -> int:
     """Convert hours such as "1.5" to minutes. Raises InvalidInputError."""
     total_minutes = round(60 * float(normalize_decimal(hours, "h")))
     if not min_minutes <= total_minutes <= max_hours * 60:
-        at_least = "a minute at least, " if min_minutes else ""
-        raise InvalidInputError(f"Write how many hours it was, such as 1.5: {at_least}{max_hours} hours at most.")
+        at_least = ", at least 1 minute " if min_minutes else ""
+        raise InvalidInputError(f"Enter the number of hours, such as 1.5 (at most {max_hours} hours{at_least}).")
     return total_minutes
 
 
@@ -181,11 +183,9 @@ def resolve_participant(room: GoalRoom, query: str) -> bytes:
         return matches[0]
     if not matches:
         raise NotFoundError(
-            f"Nobody in this room is called '{truncate_input(query)}'. In it: {', '.join(names_by_party.values())}."
+            f"No participant is named '{truncate_input(query)}'. Participants: {', '.join(names_by_party.values())}."
         )
-    raise InvalidInputError(
-        f"Several people in this room are called '{truncate_input(query)}': write more of the name."
-    )
+    raise InvalidInputError(f"Several participants match '{truncate_input(query)}'. Enter more of the name.")
 
 
 def resolve_assignee(room: GoalRoom, form: ActionInput) -> bytes | None:
@@ -211,7 +211,7 @@ def resolve_item(room: GoalRoom, query: str, kind: str = "") -> RoomItem:
     if not matches:
         raise NotFoundError(f"There is {f'no {kind}' if kind else 'nothing'} '{truncate_input(query)}' in this room.")
     raise InvalidInputError(
-        f"Several begin with '{truncate_input(query)}': write more of it, or the key that the room shows beside it."
+        f"Several items begin with '{truncate_input(query)}'. Enter more text, or the key shown next to the item."
     )
 
 
@@ -235,8 +235,8 @@ def parse_metrics(rows: Iterable[ActionInput | str] | str) -> list[dict[str, Any
         if not any(get_text(parts, name) for name in ("name", "to", "from")):
             continue
         metric: dict[str, Any] = {
-            "name": " ".join(require_text(parts, "name", "Say what is measured.").split()),
-            "to": normalize_decimal(require_text(parts, "to", "Say what number is to be reached.")),
+            "name": " ".join(require_text(parts, "name", "Enter a name for the metric.").split()),
+            "to": normalize_decimal(require_text(parts, "to", "Enter a target value.")),
         }
         for name in ("unit", "how"):
             if get_line(parts, name):
@@ -261,7 +261,7 @@ def _split_metric_line(row: str) -> ActionInput:
     value_matches = [_VALUE.fullmatch(part.strip()) for part in values]
     if match is None or len(value_matches) > 2 or None in value_matches:
         raise InvalidInputError(
-            "Write a measure like this: Energy [kWh]: 5200 -> 2600 by 2027-06-30 (read off the meter)"
+            "Enter a metric in this form: Energy [kWh]: 5200 -> 2600 by 2027-06-30 (read off the meter)"
         )
     numbers = [(value_match[1], value_match[2] or "") for value_match in value_matches if value_match is not None]
     return {
@@ -283,10 +283,10 @@ def parse_scenario_table(table: str, *, allow_empty: bool = False) -> dict[str, 
         name, separator, value = raw_line.partition("=")
         if not separator or not name.strip() or not (value.strip() or allow_empty):
             raise InvalidInputError(
-                f"'{truncate_input(raw_line)}' is no line of a table: write a name, =, and a number or formula."
+                f"'{truncate_input(raw_line)}' is not a valid row. Enter a name, =, and a number or formula."
             )
         if " ".join(name.split()).casefold() in map(str.casefold, parsed):  # Formula references would be ambiguous.
-            raise InvalidInputError(f"'{truncate_input(name)}' stands in the table twice.")
+            raise InvalidInputError(f"'{truncate_input(name)}' appears twice in the table.")
         parsed[" ".join(name.split())] = " ".join(value.split())
     return parsed
 

@@ -33,7 +33,7 @@ def save_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     """
     existing = get_edited_item(actor, form, RENEWAL)
     fields: ChangeDict = {
-        "title": get_required_field(form, "title", existing, "Say what runs out."),
+        "title": get_required_field(form, "title", existing, "Enter what expires."),
         **pick_text_fields(form, "text"),
     }
     if "who" in form:
@@ -41,7 +41,7 @@ def save_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     if "ends" in form or existing is None:
         fields["ends_ms"] = get_date_ms(form, "ends")
         if fields["ends_ms"] is None:
-            raise InvalidInputError("Say on which day it runs out, such as 2028-03-31.")
+            raise InvalidInputError("Enter the expiry date, such as 2028-03-31.")
     if get_text(form, "days"):
         fields["days"] = _parse_notice_days(get_text(form, "days"))
     return build_put_change(actor, RENEWAL, existing, diff_fields(existing, fields))
@@ -54,17 +54,17 @@ def decide_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     With renew, `until` is the new last day. With next, it becomes the next goal, which starts at once if the current
     one is closed.
     """
-    item = resolve_item(actor.room, require_text(form, "key", "Say what runs out."), RENEWAL)
+    item = resolve_item(actor.room, require_text(form, "key", "Choose a renewal."), RENEWAL)
     decision, ends_ms = get_text(form, "answer").lower(), item.get("ends_ms")
     if decision not in RENEWAL_DECISIONS:
-        raise InvalidInputError("Say what becomes of it: renew, next or end.")
+        raise InvalidInputError("Choose renew, next or end.")
     if ends_ms is None:
-        raise InvalidInputError("Say first on which day it runs out.")
+        raise InvalidInputError("Set the expiry date first.")
     fields: ChangeDict = {"answer": decision, "for_ms": ends_ms, "why": get_text(form, "why")}
     if decision == "renew":
         until_ms = get_date_ms(form, "until")
         if until_ms is None or until_ms <= ends_ms:
-            raise InvalidInputError(f"Say until when it is renewed: a day after {format_date(ends_ms)}.")
+            raise InvalidInputError(f"Enter a new expiry date after {format_date(ends_ms)}.")
         fields["ends_ms"] = until_ms
     changes = build_put_change(actor, RENEWAL, item, fields)
     if decision == "next" and actor.room.outcome is not None:
@@ -74,7 +74,5 @@ def decide_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 def _parse_notice_days(raw: str) -> int:
     if not (raw.isascii() and raw.isdigit() and len(raw) < 4 and int(raw) <= MAX_NOTICE_DAYS):
-        raise InvalidInputError(
-            f"Write the days as a whole number up to {MAX_NOTICE_DAYS}, such as {DEFAULT_NOTICE_DAYS}."
-        )
+        raise InvalidInputError(f"Enter a whole number of days up to {MAX_NOTICE_DAYS}, such as {DEFAULT_NOTICE_DAYS}.")
     return int(raw)

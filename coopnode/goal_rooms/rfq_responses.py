@@ -71,19 +71,19 @@ def respond_to_rfq(
     """
     requester_id = resolve_member(tx, context, member)
     if requester_id == context.member_id:
-        raise InvalidInputError("This is your own wish: others answer it.")
+        raise InvalidInputError("You cannot respond to your own request.")
     if kind not in set(RfqResponseKind):
-        raise InvalidInputError("Answer with an offer, with the goal, or with help.")
+        raise InvalidInputError("The response type must be offer, goal or help.")
     if not text.strip():
-        raise InvalidInputError("Write a word about it: the other member reads it.")
+        raise InvalidInputError("Enter a message for the other member.")
     rfq, skus = _resolve_rfq(tx, context, requester_id, wish), get_list({"goods": goods}, "goods")
     for sku in skus:
         if own_records.get_own_record(tx, context, LISTING, records.make_listing_key(sku)) is None:
-            raise NotFoundError(f"You have no article '{sku}'.")
+            raise NotFoundError(f"You have no product with SKU '{sku}'.")
     thread_id = rfq_response.derive_response_thread_id(requester_id, context.member_id, rfq.key)
     previous = tx.rfq_responses.get(thread_id)
     if previous is not None and _has_open_room(tx, previous):
-        raise InvalidInputError("You work on this together already: write it in the goal room.")
+        raise InvalidInputError("You already share a goal room for this request. Write there instead.")
     body = {"wanted": rfq.key, "kind": str(kind), "text": text.strip().replace("\r\n", "\n")}
     mailbox = MessageBox(tx, context)
     try:
@@ -94,7 +94,9 @@ def respond_to_rfq(
             to=[messages.make_party_id(requester_id)],
         )
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be answered: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            f"The response could not be sent: {error.detail}.", problem=error.reason.value
+        ) from error
     return {
         "answer": thread_id.hex(),
         "member": requester_id.hex(),
@@ -111,17 +113,16 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
     matches = exact or [rfq for rfq in rfqs if query and rfq.title.casefold().startswith(query)]
     if not matches:
         raise NotFoundError(
-            f"{catalog.get_member_name(requester_id)} is not looking for '{text}' (any more). `coopnode wanted "
-            "list` has all."
+            f"{catalog.get_member_name(requester_id)} has no open request '{text}'. See `coopnode wanted list`."
         )
     if len(matches) > 1:
         raise InvalidInputError(
-            f"{catalog.get_member_name(requester_id)} looks for several things that begin with '{text}': write "
-            "more of it."
+            f"{catalog.get_member_name(requester_id)} has several requests that begin with '{text}'. Enter more "
+            "of the title."
         )
     if matches[0].kind == shopping_rfqs.HELP_OFFER:
         raise InvalidInputError(
-            f"{catalog.get_member_name(requester_id)} offers this help: ask for it with `coopnode wanted ask`."
+            f"{catalog.get_member_name(requester_id)} is offering this help. Request it with `coopnode wanted ask`."
         )
     return matches[0]
 
@@ -192,10 +193,10 @@ def open_room_from_responses(
         }.values()
     )
     if not chosen:
-        raise InvalidInputError("Say with whose answer you want to go on.")
+        raise InvalidInputError("Choose at least one response.")
     key = chosen[0].rfq_key
     if any(response.rfq_key != key for response in chosen):
-        raise InvalidInputError("These are answers to different wishes: each has a room of its own.")
+        raise InvalidInputError("These responses belong to different requests. Each request has its own room.")
     # Helpers join as experts, who do not sign.
     roles = {
         response.responder.hex(): RoomRole.EXPERT if response.kind == RfqResponseKind.HELP else RoomRole.SELLER
@@ -247,9 +248,9 @@ def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqRe
         author = resolve_member(tx, context, text)
         matches = [response for response in responses if response.responder == author]
     if not matches:
-        raise NotFoundError(f"'{text}' has answered nothing. `coopnode wanted answers` lists all answers.")
+        raise NotFoundError(f"There is no response from '{text}'. See `coopnode wanted answers`.")
     if len(matches) > 1:
-        raise InvalidInputError(f"'{text}' means several answers: name one by its id from `coopnode wanted answers`.")
+        raise InvalidInputError(f"'{text}' matches several responses. Use an ID from `coopnode wanted answers`.")
     return matches[0]
 
 
@@ -289,7 +290,7 @@ def send_private_rfq(
     """
     chosen = list(dict.fromkeys(resolve_member(tx, context, member).hex() for member in members))
     if not chosen:
-        raise InvalidInputError("Say whom you want to ask.")
+        raise InvalidInputError("Choose at least one member.")
     rooms, post_commit = [], PostCommit()
     for invitees in [[member] for member in chosen] if apart else [chosen]:
         view, room_post_commit = operations.open_room(tx, context, title=title, invite=invitees, goal=goal)
@@ -304,7 +305,7 @@ def send_private_rfq(
 def _validate_message(letter: DirectMessage, _: DirectMessage | None) -> None:
     """Reject a message that is not a response from one member to another."""
     if len(letter.recipients) != 1 or letter.author[-1] or letter.recipients[0][-1]:
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "a wish is answered by one member to another")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "an RFQ response must go from one member to another")
     rfq_response.validate_response(
         letter.body,
         letter.thread_id,
@@ -321,16 +322,18 @@ def _admit_message(mailbox: MessageBox, letter: DirectMessage) -> None:
     now_ms = context.env.now_ms()
     rfq = shopping_rfqs.find_rfq(tx, CatalogReader(tx, context), context.member_id, letter.body["wanted"], now_ms)
     if rfq is None or rfq.is_expired(now_ms) or rfq.kind == shopping_rfqs.HELP_OFFER:
-        raise ProtocolError(RejectionReason.UNASKED, "nobody looks for this here any more")
+        raise ProtocolError(RejectionReason.UNASKED, "this request is no longer open")
     if letter.number >= MAX_RESPONSE_REVISIONS:
-        raise ProtocolError(RejectionReason.QUOTA, f"an answer can be changed {MAX_RESPONSE_REVISIONS} times")
+        raise ProtocolError(RejectionReason.QUOTA, f"a response can be revised at most {MAX_RESPONSE_REVISIONS} times")
     recent = [
         response
         for response in tx.rfq_responses.list_all()
         if response.responder == author and response.at_ms > now_ms - DAY_MS
     ]
     if len(recent) >= MAX_RESPONSES_PER_DAY and all(response.thread_id != letter.thread_id for response in recent):
-        raise ProtocolError(RejectionReason.QUOTA, f"one member can answer {MAX_RESPONSES_PER_DAY} wishes a day")
+        raise ProtocolError(
+            RejectionReason.QUOTA, f"a member can respond to at most {MAX_RESPONSES_PER_DAY} requests per day"
+        )
 
 
 def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
@@ -415,7 +418,7 @@ def _repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) ->
     try:
         service.append_entry(mailbox, loaded, change)
     except NodeError as error:
-        log.info("an answer was not said again in room %s: %s", room_id.hex(), error)
+        log.info("Could not repost an RFQ response in room %s: %s", room_id.hex(), error)
 
 
 service.NEW_ENTRIES_HOOKS.append(_repost_response)

@@ -104,10 +104,10 @@ class _TableEvaluator:
         if name in self._constants:
             return self._constants[name][column]
         if name in self._ambiguous:
-            raise _FormulaError(_("Write this number without a sign for thousands, such as 1200."))
+            raise _FormulaError(_("Enter this number without a thousands separator, such as 1200."))
         if (name, column) not in self._cache:
             if name in self._in_progress:
-                raise _FormulaError(_("It goes round in a circle."))
+                raise _FormulaError(_("Circular reference."))
             self._in_progress.add(name)
             try:
                 self._cache[name, column] = self._evaluate_formula(self.formulas[name], column)
@@ -118,7 +118,7 @@ class _TableEvaluator:
     def _evaluate_formula(self, source: str, column: int) -> float:
         """Evaluate a formula. Row names may contain spaces, so they are replaced with identifiers first."""
         if self._is_over_limit:
-            raise _FormulaError(_("This room has too many formulas: take scenarios off the page that nobody needs."))
+            raise _FormulaError(_("This room has too many formulas. Delete scenarios that are no longer needed."))
         if len(source) > MAX_FORMULA_CHARS:
             raise _FormulaError(_("This formula is too long."))
         variables: dict[str, float] = {}
@@ -138,15 +138,15 @@ class _TableEvaluator:
         try:
             value = float(_make_evaluator(variables).eval(text, _parse_formula(text)))
         except ZeroDivisionError:
-            raise _FormulaError(_("It divides by zero.")) from None
+            raise _FormulaError(_("Division by zero.")) from None
         except OverflowError:
-            raise _FormulaError(_("The number becomes too large.")) from None
+            raise _FormulaError(_("The result is too large.")) from None
         except NameNotDefined as error:
-            raise _FormulaError(_("No line of this table is called “{name}”.", name=error.name)) from None
+            raise _FormulaError(_("This table has no row named “{name}”.", name=error.name)) from None
         except (InvalidExpression, SyntaxError, TypeError, ValueError, KeyError, RecursionError, MemoryError):
-            raise _FormulaError(_("This cannot be read: use the names of other lines, numbers and + - * /.")) from None
+            raise _FormulaError(_("Invalid formula. Use row names, numbers and + - * /.")) from None
         if not math.isfinite(value):
-            raise _FormulaError(_("The number becomes too large."))
+            raise _FormulaError(_("The result is too large."))
         return value
 
 
@@ -182,7 +182,7 @@ def _evaluate_constant(node: ast.Constant) -> float:
     """Return a numeric literal. Strings are rejected, since repeating one could exhaust memory."""
     value = node.value
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise InvalidExpression("this is no number")
+        raise InvalidExpression("not a number")
     return value
 
 

@@ -12,9 +12,9 @@ from msgspec import Meta, field
 from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.schemas import ApiRequest, ApiResponse, HexHash, MemberId, TimestampMs, describe_field
 
-RoomItemKey = Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="Names a thing in the room.")]
-RoomId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Names a room.")]
-DecimalText = Annotated[str, describe_field("A number as people write it: 12.5.")]
+RoomItemKey = Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="Key of an item in the room.")]
+RoomId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Room ID.")]
+DecimalText = Annotated[str, describe_field("A decimal string: 12.5.")]
 ShortText = Annotated[str, Meta(max_length=200)]
 LongText = Annotated[str, Meta(max_length=20_000)]
 FormFields = dict[str, str | tuple[str | dict[str, str], ...]]
@@ -27,22 +27,20 @@ FormFields = dict[str, str | tuple[str | dict[str, str], ...]]
 class OpenRoomRequest(ApiRequest, frozen=True, kw_only=True):
     """Opens a goal room for a guest buyer."""
 
-    name: Annotated[str, Meta(min_length=1, max_length=100, description="What the others shall call you.")]
-    title: Annotated[str, Meta(min_length=1, max_length=200, description="In a few words what it is about.")]
-    invite: Annotated[
-        tuple[ShortText, ...], Meta(max_length=10, description="Members that could help, by name or id.")
-    ] = ()
+    name: Annotated[str, Meta(min_length=1, max_length=100, description="Your display name.")]
+    title: Annotated[str, Meta(min_length=1, max_length=200, description="A short title.")]
+    invite: Annotated[tuple[ShortText, ...], Meta(max_length=10, description="Members to invite, by name or ID.")] = ()
     goal: Annotated[
-        FormFields | None, describe_field("The fields of the act `propose`; null: it is found together.")
+        FormFields | None, describe_field("The fields of the `propose` action; null to agree on a goal later.")
     ] = None
-    email: Annotated[ShortText, describe_field("Where you want to hear of news.")] = ""
+    email: Annotated[ShortText, describe_field("Email address for notifications.")] = ""
 
 
 class RoomActionRequest(ApiRequest, frozen=True, kw_only=True):
     """An action in a goal room."""
 
-    act: Annotated[str, Meta(min_length=1, max_length=32, description="`say`, `agree`, `task` and others.")]
-    said: Annotated[FormFields, describe_field("Its fields, as a person would type them.")] = field(
+    act: Annotated[str, Meta(min_length=1, max_length=32, description="Action name, such as `say`, `agree` or `task`.")]
+    said: Annotated[FormFields, describe_field("The action's fields, as they would be entered in a form.")] = field(
         default_factory=dict
     )
 
@@ -58,9 +56,9 @@ class RoomParticipantSchema(ApiResponse, frozen=True, kw_only=True):
     role: Literal["buyer", "seller", "expert", "partner"]
     is_in: bool
     is_me: bool
-    why: Annotated[str, describe_field("Why it is not here any more.")]
+    why: Annotated[str, describe_field("Why the participant is no longer in the room.")]
     member: MemberId
-    member_name: Annotated[str, describe_field("Of a guest, the member by whose node it takes part.")]
+    member_name: Annotated[str, describe_field("For a guest, the member whose node hosts them.")]
     is_guest: bool
     sees_talk_before: bool
     must_sign: bool
@@ -104,7 +102,7 @@ class RoomTermsSchema(ApiResponse, frozen=True, kw_only=True):
     budget: PriceSchema | None
     measures: tuple[GoalMetricSchema, ...]
     signed: tuple[TermsSignatureSchema, ...]
-    missing: Annotated[tuple[str, ...], describe_field("Who has not answered yet.")]
+    missing: Annotated[tuple[str, ...], describe_field("Participants who have not responded yet.")]
     declined: tuple[TermsDeclineSchema, ...]
     waits_for_me: bool
 
@@ -124,7 +122,7 @@ class RoomItemView(ApiResponse, frozen=True, kw_only=True):
     key: RoomItemKey
     author: str
     at_ms: TimestampMs
-    who: Annotated[str, describe_field("Who does it; empty: nobody yet.")]
+    who: Annotated[str, describe_field("The assignee; empty if unassigned.")]
     is_mine: bool
     beside: tuple[ConflictingEditSchema, ...]
 
@@ -133,9 +131,9 @@ class ScenarioRowSchema(ApiResponse, frozen=True, kw_only=True):
     """One row of a what-if table."""
 
     name: str
-    said: Annotated[str, describe_field("As it was written.")]
+    said: Annotated[str, describe_field("The input as entered.")]
     is_formula: bool
-    trouble: Annotated[str, describe_field("Why it has no values.")]
+    trouble: Annotated[str, describe_field("Why the row could not be evaluated.")]
     low: DecimalText | None
     likely: DecimalText | None
     high: DecimalText | None
@@ -169,9 +167,9 @@ class RoomTaskSchema(RoomItemView, frozen=True, kw_only=True):
     milestone: bool
     evidence: tuple[str, ...]
     after: tuple[TaskDependencySchema, ...]
-    waits: Annotated[bool, describe_field("Whether a task that comes first is not done.")]
+    waits: Annotated[bool, describe_field("Whether the task is blocked by an unfinished prerequisite.")]
     is_late: bool
-    orders: Annotated[tuple[RoomItemKey, ...], describe_field("What was ordered for it.")]
+    orders: Annotated[tuple[RoomItemKey, ...], describe_field("Orders placed for this task.")]
 
 
 class RoomCommitmentSchema(RoomItemView, frozen=True, kw_only=True):
@@ -179,7 +177,7 @@ class RoomCommitmentSchema(RoomItemView, frozen=True, kw_only=True):
 
     text: str | None
     due_ms: TimestampMs | None
-    taken: Annotated[Literal["yes", "no"] | None, describe_field("What who is to deliver it has said.")]
+    taken: Annotated[Literal["yes", "no"] | None, describe_field("Whether the assignee has accepted it.")]
     why: str
 
 
@@ -213,7 +211,7 @@ class RoomOrderSchema(RoomItemView, frozen=True, kw_only=True):
     title: str | None
     number: str | None
     status: str | None
-    owner: Annotated[str, describe_field("Who sells.")]
+    owner: Annotated[str, describe_field("The seller.")]
     total: PriceSchema | None
     task: RoomItemKey | None
 
@@ -229,7 +227,7 @@ class RoomOfferSchema(RoomItemView, frozen=True, kw_only=True):
     """A participant's offer."""
 
     text: str | None
-    price: Annotated[str | None, describe_field("In words.")]
+    price: Annotated[str | None, describe_field("Free text.")]
     until_ms: TimestampMs | None
     goods: tuple[RoomListingRefSchema, ...]
 
@@ -239,11 +237,13 @@ class RoomRenewalSchema(RoomItemView, frozen=True, kw_only=True):
 
     title: str | None
     text: str | None
-    ends_ms: Annotated[TimestampMs | None, describe_field("Its last day.")]
-    days: Annotated[int, describe_field("So long before it the buyer is asked what becomes of it.")]
-    answer: Annotated[Literal["renew", "next", "end"] | None, describe_field("What the buyer has said for this day.")]
+    ends_ms: Annotated[TimestampMs | None, describe_field("Last day of validity.")]
+    days: Annotated[int, describe_field("How many days before expiry the buyer is asked to decide.")]
+    answer: Annotated[
+        Literal["renew", "next", "end"] | None, describe_field("The buyer's decision for this expiry date.")
+    ]
     why: str
-    is_asked: Annotated[bool, describe_field("Whether the buyer has to say it now.")]
+    is_asked: Annotated[bool, describe_field("Whether the buyer's decision is due.")]
 
 
 class RoomTimeEntrySchema(RoomItemView, frozen=True, kw_only=True):
@@ -288,16 +288,16 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
     room: RoomId
     title: str
     begun_ms: TimestampMs
-    wanted: Annotated[str | None, describe_field("The buyer's published wish that it is about.")]
+    wanted: Annotated[str | None, describe_field("The buyer's request for quotation that the room is about.")]
     me: str
     role: Literal["buyer", "seller", "expert", "partner"]
     is_in: bool
     is_buyer: bool
     state: Literal["open", "closed", "left"]
-    waits_for: Annotated[tuple[str, ...], describe_field("What you have to do: sign, promise, renewal.")]
-    due_ms: Annotated[TimestampMs | None, describe_field("When the next thing is due that you have taken on.")]
+    waits_for: Annotated[tuple[str, ...], describe_field("Actions awaiting you: sign, promise, renewal.")]
+    due_ms: Annotated[TimestampMs | None, describe_field("The next due date among your assignments.")]
     people: tuple[RoomParticipantSchema, ...]
-    terms: Annotated[RoomTermsSchema | None, describe_field("What all have signed.")]
+    terms: Annotated[RoomTermsSchema | None, describe_field("The terms that everyone has signed.")]
     proposals: tuple[RoomTermsSchema, ...]
     scenarios: tuple[RoomScenarioSchema, ...]
     tasks: tuple[RoomTaskSchema, ...]
@@ -306,18 +306,20 @@ class RoomResponse(ApiResponse, frozen=True, kw_only=True):
     issues: tuple[RoomIssueSchema, ...]
     orders: tuple[RoomOrderSchema, ...]
     offers: tuple[RoomOfferSchema, ...]
-    renewals: Annotated[tuple[RoomRenewalSchema, ...], describe_field("What runs out after the purchase.")]
+    renewals: Annotated[tuple[RoomRenewalSchema, ...], describe_field("Items that expire after the purchase.")]
     hours: tuple[RoomTimeEntrySchema, ...]
     talk: tuple[RoomMessageSchema, ...]
     closing: GoalOutcomeSchema | None
     before: tuple[GoalOutcomeSchema, ...]
-    references: Annotated[dict[str, int], describe_field("How many public references the buyer has signed, by party.")]
+    references: Annotated[
+        dict[str, int], describe_field("Number of public testimonials signed by the buyer, by party.")
+    ]
     refused: tuple[RejectedRoomActionSchema, ...]
-    not_reached: Annotated[tuple[str, ...], describe_field("Members whose nodes have not all of it yet.")]
+    not_reached: Annotated[tuple[str, ...], describe_field("Members whose nodes are not yet up to date.")]
 
 
 class OpenRoomResponse(RoomResponse, frozen=True, kw_only=True):
     """A new room with the guest's access link."""
 
-    link: Annotated[str, describe_field("The secret part of the private link. Whoever has it speaks for you.")]
-    page: Annotated[str, describe_field("The room for people.")]
+    link: Annotated[str, describe_field("Access token from the private link. Anyone who has it can act as you.")]
+    page: Annotated[str, describe_field("URL of the room's web page.")]

@@ -182,7 +182,7 @@ def require_room(tx: Transaction, context: NodeContext, room_id: bytes, seat: in
         None if loaded is None else loaded.room.participants.get(messages.make_party_id(context.member_id, seat))
     )
     if loaded is None or participant is None:
-        raise NotFoundError("There is no such room here. `coopnode room list` shows yours.")
+        raise NotFoundError("Room not found. See `coopnode room list`.")
     if participant.leave_entry_id is not None or (
         seat != MEMBER_SEAT and participant.history_access is RoomHistoryAccess.NO_CHAT
     ):
@@ -213,7 +213,7 @@ def _restrict_to_participant(loaded: LoadedRoom, participant: RoomParticipant) -
         if decoded.payload is not None and entry_id not in hidden
     }
     room = room_reducer.reduce_room(causal_order, payloads)
-    assert room is not None, "it was there with more words"
+    assert room is not None, "the room was reducible with more payloads"
     return LoadedRoom(room, loaded.causal_order, loaded.entries)
 
 
@@ -229,10 +229,10 @@ def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = M
         matches = [summary for summary in matches if " ".join(summary.title.split()).casefold() == query] or matches
     if len(matches) > 1:
         raise InvalidInputError(
-            f"Several rooms begin with '{text}': write more of it, or its id from `coopnode room list`."
+            f"Several rooms begin with '{text}'. Enter more of the title, or an ID from `coopnode room list`."
         )
     if not matches:
-        raise NotFoundError(f"There is no room '{text}' here. `coopnode room list` shows yours.")
+        raise NotFoundError(f"Room '{text}' not found. See `coopnode room list`.")
     return require_room(tx, context, matches[0].room_id, seat)
 
 
@@ -276,9 +276,9 @@ def _write_entry(
     require_can_send(context)
     author = messages.make_party_id(context.member_id, seat)
     if loaded is not None and tx.goal_rooms.is_removed(loaded.room_id):
-        raise InvalidInputError("You are not in this room any more: the buyer has ended your part in it.")
+        raise InvalidInputError("The buyer has removed you from this room.")
     if loaded is not None and loaded.is_over_quota(context.member_id):
-        raise InvalidInputError("Your node has written as much into this room as others take. Open a new one to go on.")
+        raise InvalidInputError("Your node has reached its quota in this room. Open a new room to continue.")
     raw_changes = [{name: _unwrap_enum(value) for name, value in change.items()} for change in new_changes]
     try:
         payload = entry.encode_payload(raw_changes, context.env.random_bytes(messages.SALT_BYTES))
@@ -294,7 +294,7 @@ def _write_entry(
             seed=context.keys.signing_seed,
         )
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be written: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(f"This could not be saved: {error.detail}.", problem=error.reason.value) from error
     cached = _room_cache.get(room_entry.room_id)
     tx.goal_rooms.add_entry(
         room_entry.room_id,
@@ -302,12 +302,12 @@ def _write_entry(
         room_entry.at_ms,
     )
     updated, _ = load_room(tx, room_entry.room_id)
-    assert updated is not None, "what we write rests on what is here"
+    assert updated is not None, "a local entry has only stored parents"
     for record in updated.room.history:
         if record.entry.entry_id == room_entry.entry_id and record.reason is not None:
             if cached is not None:
                 _cache_room(room_entry.room_id, cached)  # Drop the rejected entry from the cache.
-            raise InvalidInputError(f"This cannot be done: {record.detail}.", problem=record.reason.value)
+            raise InvalidInputError(f"This action is not possible: {record.detail}.", problem=record.reason.value)
     tx.goal_rooms.add_room(room_entry.room_id, room_entry.at_ms)
     run_new_entries_hooks(mailbox, room_entry.room_id, [room_entry.entry_id])
     return updated
@@ -327,7 +327,7 @@ def ingest_entry(
     """
     room_entry = entry.decode_entry(data)
     if room_entry.room_id != room_id:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the entry is of another room")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the entry belongs to another room")
     if mailbox.tx.goal_rooms.has_entry_content(room_entry.entry_id):
         return room_entry, False
     identity = mailbox.context.require_membership().get_identity(get_party_member_id(room_entry.author))

@@ -60,11 +60,12 @@ def write_testimonial(
     require_can_send(context)
     own_party = messages.make_party_id(context.member_id, seat)
     if own_party != loaded.room.buyer:
-        raise InvalidInputError("Only the buyer can vouch for others.")
+        raise InvalidInputError("Only the buyer can write testimonials.")
     goal, participant = _ClosedGoal(loaded), _resolve_subject(loaded, who)
     if get_party_member_id(participant.party) == context.member_id:
         raise InvalidInputError(
-            f"Your node would sign this for you, and it is that of {participant.name}: nobody could rely on it."
+            f"You cannot write a testimonial for {participant.name}, because they run the site that hosts you "
+            "in this room."
         )
     fields = {
         "buyer": own_party,
@@ -84,7 +85,9 @@ def write_testimonial(
             fields, coop_id=context.require_membership().coop_id, seed=context.keys.signing_seed
         )
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be signed: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            f"The testimonial could not be saved: {error.detail}.", problem=error.reason.value
+        ) from error
     change = {"do": ChangeKind.TESTIMONIAL, "who": participant.party, "reference": signed.signed.to_bytes()}
     service.append_entry(mailbox, loaded, change, seat=seat)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
@@ -146,13 +149,13 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
     ] or [participant for participant in others if query and participant.name.casefold().startswith(query)]
     if not matches:
         raise NotFoundError(
-            f"Nobody called '{text}' has helped here: "
+            f"No participant is named '{text}'. Participants: "
             f"{', '.join(participant.name for participant in others) or 'nobody'}."
         )
     if len(matches) > 1:
-        raise InvalidInputError(f"Several people in this room are called '{text}': write more of the name.")
+        raise InvalidInputError(f"Several participants match '{text}'. Enter more of the name.")
     if matches[0].party[-1] != MEMBER_SEAT:
-        raise InvalidInputError(f"{matches[0].name} is a guest, and has no page on which to show it.")
+        raise InvalidInputError(f"{matches[0].name} is a guest and has no profile on which to publish a testimonial.")
     return matches[0]
 
 
@@ -163,7 +166,9 @@ class _ClosedGoal:
         room = loaded.room
         outcomes = [*room.past_outcomes, *([] if room.outcome is None else [room.outcome])]
         if not outcomes:
-            raise InvalidInputError("Close the goal first: `coopnode room close`. A reference says how it has ended.")
+            raise InvalidInputError(
+                "Close the goal with `coopnode room close` first. A testimonial states its outcome."
+            )
         self._loaded = loaded
         self._previous_outcome = outcomes[-2] if len(outcomes) > 1 else None
         self.outcome: GoalOutcome = outcomes[-1]
@@ -250,16 +255,16 @@ def publish_testimonial(
         else _filter_by_key(received, key)
     )
     if not matches:
-        raise NotFoundError(f"No buyer has given you such a reference. `{_LIST_COMMAND}` shows those that you have.")
+        raise NotFoundError(f"Testimonial not found. See `{_LIST_COMMAND}`.")
     if len(matches) > 1:
-        raise InvalidInputError(f"Several references begin with '{key}': write more of the key.")
+        raise InvalidInputError(f"Several testimonials begin with '{key}'. Enter more of the key.")
     signed = matches[0].testimonial
     try:
         testimonials.check_testimonial(context, signed, context.member_id)
     except ProtocolError as error:
-        raise InvalidInputError(
-            f"Nobody would believe this reference: {error.detail}.", problem=error.reason.value
-        ) from (error)
+        raise InvalidInputError(f"This testimonial is invalid: {error.detail}.", problem=error.reason.value) from (
+            error
+        )
     published = own_records.get_own_records(tx, context, TESTIMONIAL)
     rows: list[tuple[str, bytes, Json | None]] = [(TESTIMONIAL, signed.key, {"said": signed.signed.to_bytes()})]
     for other in received:
@@ -271,7 +276,9 @@ def publish_testimonial(
         if is_same and other.testimonial.key != signed.key and other.testimonial.key in published:
             rows.append((TESTIMONIAL, other.testimonial.key, None))
     if signed.key not in published and len(published) - len(rows) + 1 >= testimonials.MAX_TESTIMONIALS:
-        raise InvalidInputError(f"Nobody reads more than {testimonials.MAX_TESTIMONIALS} references: hide one first.")
+        raise InvalidInputError(
+            f"You can publish at most {testimonials.MAX_TESTIMONIALS} testimonials. Hide one first."
+        )
     post_commit = own_records.publish_records(tx, context, rows)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
     return {"reference": view, **publication_status.get_publication_status(tx, context)}, post_commit
@@ -287,7 +294,7 @@ def hide_testimonial(tx: Transaction, context: NodeContext, *, key: str) -> tupl
         if query and record_key.startswith(query)
     ]
     if len(matches) != 1:
-        raise NotFoundError(f"You show no one reference '{key}'. `{_LIST_COMMAND}` says which you show.")
+        raise NotFoundError(f"'{key}' does not match exactly one published testimonial. See `{_LIST_COMMAND}`.")
     post_commit = own_records.publish_records(tx, context, [(TESTIMONIAL, matches[0], None)])
     return {"key": matches[0].decode(), **publication_status.get_publication_status(tx, context)}, post_commit
 

@@ -33,10 +33,10 @@ def check_testimonial(context: NodeContext, signed_testimonial: SignedTestimonia
     """
     membership = context.require_membership()
     if signed_testimonial.subject_id != member_id:
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "it is about another member")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "the testimonial is about another member")
     identity = membership.get_identity(get_party_member_id(signed_testimonial.buyer))
     if identity is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "nobody here knows by which key the buyer signs")
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the buyer's signing key is unknown")
     testimonial.verify_testimonial(signed_testimonial, membership.coop_id, identity)
 
 

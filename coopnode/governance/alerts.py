@@ -43,8 +43,8 @@ def get_alerts(tx: Transaction, context: NodeContext) -> list[Json]:
     identity = membership.get_identity(context.member_id)
     if identity is not None and identity.is_frozen:
         text = _(
-            "Two changes of your key contradict each other, so nobody believes what you sign: somebody else has your "
-            "keys. `coopnode key show` says what to do."
+            "Two conflicting key rotations exist, so your signatures are no longer trusted. Someone else has "
+            "your keys. Run `coopnode key show` for recovery steps."
         )
         alerts.append({"text": text, "proposal": None})
     return alerts
@@ -53,19 +53,19 @@ def get_alerts(tx: Transaction, context: NodeContext) -> list[Json]:
 def _format_storage_failure(context: NodeContext) -> str:
     if context.config.store:
         return _(
-            "The PostgreSQL database of this node takes nothing: it is away, full or read-only. Until it does, nothing "
-            "new is taken down. `coopnode doctor` says what to do; then the node goes on by itself."
+            "The PostgreSQL database is unreachable, full or read-only, so nothing can be saved. Run `coopnode "
+            "doctor` for help. The node resumes automatically once the problem is fixed."
         )
     return _(
-        "The disk of this node takes nothing: it is full, or broken. Buyers can look and search, but nothing new is "
-        "taken down. `coopnode doctor` says what to do; then the node goes on by itself."
+        "The disk is full or failing. Buyers can browse and search, but nothing can be saved. Run `coopnode "
+        "doctor` for help. The node resumes automatically once the problem is fixed."
     )
 
 
 def _format_low_disk_warning() -> str:
     return _(
-        "The disk of this node is full but for a last bit of room. When that is used up, nothing new is taken down, "
-        "and buyers can only look and search. `coopnode doctor` says what to do."
+        "The disk is almost full. Once it is full, nothing can be saved and buyers can only browse and search. "
+        "Run `coopnode doctor` for help."
     )
 
 
@@ -75,9 +75,9 @@ def get_term_end_warning(state: CoopState, now_ms: int) -> str | None:
     if not until_ms or now_ms < until_ms - TERM_WARNING_MS or any(map(_is_teller_election, state.polls.values())):
         return None
     return _(
-        "The term of the elected tellers ends on {moment}. Unless the members elect tellers before, "
-        "those who are here longest take their places: `coopnode vote propose 'Our tellers' --elect tellers "
-        "--candidate NAME ...`.",
+        "The elected tellers' term ends on {moment}. Unless an election is held before then, the "
+        "longest-standing members take over: `coopnode vote propose 'Our tellers' --elect tellers --candidate "
+        "NAME ...`.",
         moment=labels.moment(until_ms),
     )
 
@@ -112,11 +112,11 @@ def _build_takeover_alert(tx: Transaction, context: NodeContext, proposal: Signe
     state = context.require_membership().roster
     poll = state.polls.get(proposal.statement_id)
     proposer_name = MemberNames(CatalogReader(tx, context), state).get_name(proposal.member_id)
-    until = "" if poll is None else _(", voted on until {moment}", moment=labels.moment(poll.closes_at_ms))
+    until = "" if poll is None else _(", open for voting until {moment}", moment=labels.moment(poll.closes_at_ms))
     text = _(
-        "SOMEBODY ASKS FOR YOUR MEMBERSHIP. “{title}”, proposed by {name}{until}, would give it to "
-        "another key, and this node could not speak for you any more. If that is not your own doing, run "
-        "`coopnode key rotate` now: it makes the vote void.",
+        "POSSIBLE TAKEOVER OF YOUR MEMBERSHIP. “{title}”, proposed by {name}{until}, would transfer it to "
+        "another key, and this node could no longer act for you. If you did not request this, run `coopnode "
+        "key rotate` now to void the vote.",
         title=proposal.fields["title"],
         name=proposer_name,
         until=until,

@@ -69,17 +69,17 @@ class AuditReport:
     def text(self) -> str:
         """A one-sentence summary of what was and was not verified."""
         parts = [
-            f"{_pluralize(self.block_count, 'page')} and the signatures on them checked",
-            f"{_pluralize(self.recounted, 'count')} made again",
+            f"{_pluralize(self.block_count, 'page')} verified, including signatures",
+            f"{_pluralize(self.recounted, 'count')} recomputed",
         ]
         if self.unverified:
-            parts.append(f"{_pluralize(len(self.unverified), 'count')} taken as signed: their ballots are not here")
+            parts.append(f"{_pluralize(len(self.unverified), 'count')} accepted as signed: ballots unavailable")
         if self.early_counts:
             parts.append(
-                f"{_pluralize(self.early_counts, 'count')} before closing taken as signed: ballots have been "
+                f"{_pluralize(self.early_counts, 'count')} before closing accepted as signed: ballots have "
                 "changed since"
             )
-        parts.append(_pluralize(len(self.faults), "fault") if self.faults else "everything is right")
+        parts.append(_pluralize(len(self.faults), "fault") if self.faults else "no faults found")
         return "; ".join(parts) + "."
 
 
@@ -88,7 +88,7 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
     membership = context.require_membership()
     report = AuditReport()
     bundle = tx.blocks.get_genesis()
-    assert bundle is not None, "a node with a co-op has its charter"
+    assert bundle is not None, "a node with a co-op has a genesis"
     try:
         current = core_membership.membership_from_genesis(blocks.verify_genesis(bundle, membership.coop_id))
     except ProtocolError as error:
@@ -103,7 +103,7 @@ def audit_chain(tx: Transaction, context: NodeContext) -> AuditReport:
                 return report
             current = after
     if current.roster.state_hash != membership.roster.state_hash:
-        detail = "the book leads to another state than the one that this node acts on: start it again"
+        detail = "the chain leads to a different state than the one this node uses: restart the node"
         report.faults.append(AuditFault(current.roster.slot, "other_state", detail))
     return report
 

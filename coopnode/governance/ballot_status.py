@@ -29,7 +29,7 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
         "voted": latest is not None or slot is not None,
         "ballot": None if latest is None else latest.statement_id.hex(),
         "page": slot,
-        "text": _("You have no vote here: who votes is settled when something is put to the vote.")
+        "text": _("You are not eligible for this poll: the voters are fixed when a poll opens.")
         if poll is not None and context.member_id not in poll.voters
         else _describe_status(state, slot, has_voted=latest is not None),
     }
@@ -37,17 +37,17 @@ def get_ballot_status(tx: Transaction, context: NodeContext, poll_id: bytes) -> 
 
 def _describe_status(state: str, slot: int | None, *, has_voted: bool) -> str:
     if state in ("proposed", "notice"):
-        return _("Voting has not begun.")
+        return _("Voting has not started.")
     if state == "open":
         if not has_voted:
-            return _("Your ballot is missing.")
-        interim_note = "" if slot is None else _(" A look before closing has it on page {page}.", page=slot)
-        return _("Your ballot is here, not counted yet; you can change it until the poll closes.") + interim_note
+            return _("You have not voted yet.")
+        interim_note = "" if slot is None else _(" It is included in an interim count in block {page}.", page=slot)
+        return _("Your ballot is recorded but not yet counted. You can change it until the poll closes.") + interim_note
     if state == "counting":
-        return _("Your ballot is here and is being counted.") if has_voted else _("You have not voted.")
+        return _("Your ballot is recorded and is being counted.") if has_voted else _("You did not vote.")
     if slot is not None:
-        return _("Your ballot is counted on page {page}, official.", page=slot)
-    return _("Your ballot came too late: the official count is without it.") if has_voted else _("You have not voted.")
+        return _("Your ballot is included in the final count in block {page}.", page=slot)
+    return _("Your ballot arrived too late for the final count.") if has_voted else _("You did not vote.")
 
 
 def _get_latest_ballot(tx: Transaction, member_id: bytes, poll_id: bytes) -> SignedStatement | None:

@@ -68,14 +68,14 @@ def _iter_opened_polls(before: CoopState, after: CoopState) -> Iterator[BlockCha
         if poll_id not in before.polls:
             proposal = poll.proposal
             proposed = make_phrase(
-                "Put to the vote: {title}, proposed by {member}", title=_quote_title(poll), member=proposal.member_id
+                "Poll opened: {title}, proposed by {member}", title=_quote_title(poll), member=proposal.member_id
             )
             if proposal.fields["effect"]["what"] != "resolve":
                 proposed += make_phrase(
-                    "; if carried, it {deed}", deed=labels.describe_effect(proposal.fields["effect"])
+                    "; if passed, it {deed}", deed=labels.describe_effect(proposal.fields["effect"])
                 )
             voters = make_phrase(
-                ". {number} may vote, from {opens} to {closes}.",
+                ". {number} eligible to vote, from {opens} to {closes}.",
                 number=i18n.format_integer(len(poll.voters)),
                 opens=poll.opens_at_ms,
                 closes=poll.closes_at_ms,
@@ -114,24 +114,22 @@ def _describe_consequence(poll: PollState, after: CoopState) -> Phrase:
     outcome, current = after.outcomes.get(poll.poll_id), after.polls.get(poll.poll_id)
     if outcome is not None:
         return (_describe_poll_result(outcome.result),)
-    assert current is not None, "a poll that was counted goes on or has ended"
+    assert current is not None, "a counted poll is either open or has an outcome"
     if current.enact_at_ms is not None:
-        return make_phrase("Carried; takes effect on {moment}.", moment=current.enact_at_ms)
+        return make_phrase("Passed; takes effect on {moment}.", moment=current.enact_at_ms)
     if current.is_reopened and not poll.is_reopened:
-        return make_phrase(
-            "Too few have voted: the poll is open once more, until {moment}.", moment=current.closes_at_ms
-        )
+        return make_phrase("Quorum not reached: the poll is reopened until {moment}.", moment=current.closes_at_ms)
     if current.is_extended and not poll.is_extended:
-        return make_phrase("The result has turned late: the poll goes on until {moment}.", moment=current.closes_at_ms)
-    return make_phrase("A look before closing; the poll goes on until {moment}.", moment=current.closes_at_ms)
+        return make_phrase("The result changed late: the poll is extended until {moment}.", moment=current.closes_at_ms)
+    return make_phrase("Interim count; the poll stays open until {moment}.", moment=current.closes_at_ms)
 
 
 def _describe_poll_result(result: PollResult) -> str:
     return {
-        PollResult.PASSED: _("Carried."),
-        PollResult.REJECTED: _("Not carried."),
-        PollResult.NO_QUORUM: _("Not carried: too few have voted, twice."),
-        PollResult.VOID: _("Carried, but it cannot take effect any more."),
+        PollResult.PASSED: _("Passed."),
+        PollResult.REJECTED: _("Not passed."),
+        PollResult.NO_QUORUM: _("Not passed: the quorum was missed twice."),
+        PollResult.VOID: _("Passed, but it can no longer take effect."),
     }[result]
 
 
@@ -142,10 +140,10 @@ def _iter_ended_polls(before: CoopState, after: CoopState) -> Iterator[BlockChan
             continue
         poll = before.polls[poll_id]
         if outcome.result is PollResult.PASSED:
-            yield BlockChange("enacted", make_phrase("In force: {title}.", title=_quote_title(poll)), poll)
+            yield BlockChange("enacted", make_phrase("In effect: {title}.", title=_quote_title(poll)), poll)
         elif poll.enact_at_ms is not None:
             text = make_phrase(
-                "{title} was carried, but does not take effect: it was lifted, or is not possible any more.",
+                "{title} passed but does not take effect: it was overturned or is no longer possible.",
                 title=_quote_title(poll),
             )
             yield BlockChange("ended", text, poll)
@@ -158,7 +156,7 @@ def _iter_policy_changes(before: CoopState, after: CoopState) -> Iterator[BlockC
             continue
         parameter = parameters.PARAMETERS.get(name)
         old = previous.value if previous is not None else None if parameter is None else parameter.default
-        suffix = "" if old is None else _(", until now {value}", value=labels.format_policy_value(name, old))
+        suffix = "" if old is None else _(", previously {value}", value=labels.format_policy_value(name, old))
         text = (
             f"{_capitalize(labels.get_parameter_label(name))}: "
             f"{labels.format_policy_value(name, current.value)}{suffix}"
@@ -168,7 +166,7 @@ def _iter_policy_changes(before: CoopState, after: CoopState) -> Iterator[BlockC
         if rule != before.charter[decision]:
             text = labels.serialize_rule(rule)["text"]
             yield BlockChange(
-                "rule", make_phrase("Decisions of the class '{decision}': {rule}.", decision=decision, rule=text)
+                "rule", make_phrase("Rule for '{decision}' decisions: {rule}.", decision=decision, rule=text)
             )
 
 
@@ -181,15 +179,15 @@ def _iter_membership_changes(before: CoopState, after: CoopState) -> Iterator[Bl
         if previous is entry:
             continue
         if previous is None:
-            sponsor = () if entry.sponsor is None else make_phrase(", brought in by {member}", member=entry.sponsor)
-            suffix = make_phrase(" as an associate, without a vote.") if entry.status == ASSOCIATE else (".",)
+            sponsor = () if entry.sponsor is None else make_phrase(", invited by {member}", member=entry.sponsor)
+            suffix = make_phrase(" as a non-voting associate.") if entry.status == ASSOCIATE else (".",)
             yield BlockChange("joined", (*make_phrase("{member} joins", member=member_id), *sponsor, *suffix))
         else:
             for phrase in _describe_member_change(previous, entry):
                 yield BlockChange("member", phrase)
             if entry.fault_slot != previous.fault_slot:
                 text = make_phrase(
-                    "{member} has signed two words that contradict each other, and is no teller until elected again.",
+                    "{member} signed two conflicting statements and cannot be a teller until re-elected.",
                     member=member_id,
                 )
                 yield BlockChange("fault", text)
@@ -200,25 +198,23 @@ def _describe_member_change(previous: MemberEntry, entry: MemberEntry) -> Iterat
     if entry.status != previous.status:
         was_gone = previous.status in (LEFT, EXPELLED)
         yield {
-            ACTIVE: make_phrase("{member} is awake and has its vote again.", member=member_id)
+            ACTIVE: make_phrase("{member} is reactivated and can vote again.", member=member_id)
             if previous.status == DORMANT
-            else make_phrase("{member} has a vote from now on.", member=member_id),
-            NEWCOMER: make_phrase("{member} is taken in again.", member=member_id)
+            else make_phrase("{member} can now vote.", member=member_id),
+            NEWCOMER: make_phrase("{member} is readmitted.", member=member_id)
             if was_gone
-            else make_phrase("{member} will have a vote.", member=member_id),
-            ASSOCIATE: make_phrase("{member} trades without a vote.", member=member_id),
-            DORMANT: make_phrase(
-                "{member} has not voted or answered for long, and counts as dormant.", member=member_id
-            ),
+            else make_phrase("{member} will become eligible to vote.", member=member_id),
+            ASSOCIATE: make_phrase("{member} becomes a non-voting associate.", member=member_id),
+            DORMANT: make_phrase("{member} is now dormant after a long period of inactivity.", member=member_id),
             LEFT: make_phrase("{member} leaves the co-op.", member=member_id),
             EXPELLED: make_phrase("{member} is expelled.", member=member_id),
         }[entry.status]
     if entry.suspended_until_ms > previous.suspended_until_ms:
         yield make_phrase("{member} is suspended until {moment}.", member=member_id, moment=entry.suspended_until_ms)
     elif previous.suspended_until_ms and not entry.suspended_until_ms and entry.is_current:
-        yield make_phrase("{member} is not suspended any more.", member=member_id)
+        yield make_phrase("{member} is no longer suspended.", member=member_id)
     if entry.key != previous.key:
-        yield make_phrase("{member} signs with a new key.", member=member_id)
+        yield make_phrase("{member} has a new key.", member=member_id)
 
 
 def _iter_returned_tellers(block: Block) -> Iterator[BlockChange]:
@@ -226,7 +222,7 @@ def _iter_returned_tellers(block: Block) -> Iterator[BlockChange]:
         if action["act"] == statements.RETURN:
             statement = statements.decode_statement(action["statement"])
             text = make_phrase(
-                "{member} has restored its node, and signs the minute book again.", member=statement.member_id
+                "{member} has restored their node and is signing blocks again.", member=statement.member_id
             )
             yield BlockChange("returned", text)
 
@@ -236,7 +232,7 @@ def _iter_attestations(before: CoopState, after: CoopState) -> Iterator[BlockCha
         for attestation in attestations:
             if attestation not in before.attested.get((subject_id, criterion), ()):
                 text = make_phrase(
-                    "{member} vouches that {other} meets '{criterion}', until {moment}.",
+                    "{member} attests that {other} meets '{criterion}', valid until {moment}.",
                     member=attestation.attester_id,
                     other=subject_id,
                     criterion=criterion,
@@ -260,9 +256,7 @@ def _iter_office_changes(before: CoopState, after: CoopState) -> Iterator[BlockC
         for member_id in sorted(previous.keys() - current.keys()):
             yield BlockChange("office", make_phrase("{member} leaves office: {name}.", member=member_id, name=name))
     if before.elected and not after.elected:
-        yield BlockChange(
-            "tellers", make_phrase("No teller is an elected one any more: those who are here longest sign.")
-        )
+        yield BlockChange("tellers", make_phrase("No elected tellers remain: the longest-standing members take over."))
     if before.teller_epoch != after.teller_epoch:
         yield BlockChange(
             "tellers", make_phrase("The tellers are now {members}.", members=labels.join_members(after.tellers))

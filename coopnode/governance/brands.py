@@ -133,9 +133,9 @@ def set_brand(
     _require_steward(tx, context)
     key = slugify(name)
     if not key or len(key.encode()) > MAX_BRAND_KEY_BYTES:
-        raise InvalidInputError("Give the brand a short name with letters or digits.")
+        raise InvalidInputError("The brand name must be short and contain letters or digits.")
     if mark and not mark.startswith(_URL_SCHEMES):
-        raise InvalidInputError("The address of the mark begins with https://.")
+        raise InvalidInputError("The logo URL must start with https://.")
     existing = load_brands(tx, context).get(key)
     fields = {} if existing is None else dict(existing.fields)
     updates = {"name": " ".join(name.split()), "text": text, "guide": guide, "mark": mark}
@@ -179,7 +179,7 @@ def grant_brand_license(
     }
     fields = {field: value for field, value in fields.items() if value not in ("", [])}
     if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
-        raise InvalidInputError("This licence would be over already: choose a later day.")
+        raise InvalidInputError("The end date is in the past. Choose a later date.")
     return publication_status.get_publication_status(tx, context), _publish_record(
         tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", fields
     )
@@ -191,7 +191,7 @@ def revoke_brand_license(tx: Transaction, context: NodeContext, *, brand: str, m
     _require_steward(tx, context)
     coop_brand, member_id = _get_brand(tx, context, brand), _resolve_member(tx, context, member)
     if member_id.hex() not in coop_brand.licenses:
-        raise NotFoundError("This member has no licence for this brand.")
+        raise NotFoundError("This member has no license for this brand.")
     return publication_status.get_publication_status(tx, context), _publish_record(
         tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", {"gone": True}
     )
@@ -204,14 +204,14 @@ def _require_steward(tx: Transaction, context: NodeContext) -> None:
     terms = offices.get_terms(tx, context.require_membership(), STEWARD)
     if not offices.is_office_holder(terms, context.member_id, context.env.now_ms()):
         raise NodeError(
-            "Only a steward decides on the co-op's brands. Members elect one: `coopnode vote propose --elect steward`."
+            "Only a steward can manage the co-op's brands. To elect one: `coopnode vote propose --elect steward`."
         )
 
 
 def _get_brand(tx: Transaction, context: NodeContext, text: str) -> CoopBrand:
     coop_brand = load_brands(tx, context).get(slugify(text))
     if coop_brand is None:
-        raise NotFoundError("The co-op has no such brand. `coopnode brand list` lists all.")
+        raise NotFoundError("This brand does not exist. Run `coopnode brand list` to see all brands.")
     return coop_brand
 
 

@@ -47,16 +47,16 @@ def iter_event_lines(proposals: Iterable[Json], now_ms: int, awaiting_ballot: Co
 def _iter_dates(proposal: Json, awaiting_ballot: Collection[str]) -> Iterator[tuple[str, int, str]]:
     """Yield (kind, time, title) for each upcoming date of a proposal."""
     if proposal["state"] == "notice":
-        yield "opens", proposal["opens_ms"], f"Voting begins: {proposal['title']}"
+        yield "opens", proposal["opens_ms"], f"Voting opens: {proposal['title']}"
     if proposal["state"] in ("notice", "open"):
-        label = "Last moment for your ballot" if proposal["id"] in awaiting_ballot else "Vote closes"
+        label = "Last chance to vote" if proposal["id"] in awaiting_ballot else "Voting closes"
         yield "closes", proposal["closes_ms"], f"{label}: {proposal['title']}"
     if proposal["state"] in REVIEWABLE_STATES and proposal["review_ms"]:
-        yield "review", proposal["review_ms"], f"To be looked at again: {proposal['title']}"
+        yield "review", proposal["review_ms"], f"Review due: {proposal['title']}"
 
 
 def _render_event(proposal: Json, name: str, time: str, title: str, now: str, *, with_reminder: bool) -> Iterator[str]:
-    description = f"Proposed by {proposal['proposer_name']}. More: coopnode vote show {proposal['id'][:12]}"
+    description = f"Proposed by {proposal['proposer_name']}. Details: coopnode vote show {proposal['id'][:12]}"
     yield "BEGIN:VEVENT"
     yield f"UID:{name}-{proposal['id']}"
     yield f"DTSTAMP:{now}"

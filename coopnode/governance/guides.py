@@ -70,11 +70,11 @@ def get_guide(
     """Return a version of a guide; `number` is 1-based, and 0 is the newest. Raises NotFoundError."""
     languages = load_guides(tx, context, include_private=include_private).get(name)
     if languages is None:
-        raise NotFoundError("The co-op has no such page.")
+        raise NotFoundError("This guide does not exist.")
     selected_language = _select_language(languages, language)
     versions = languages[selected_language]
     if not 0 <= number <= len(versions):
-        raise NotFoundError("This page has no such version.")
+        raise NotFoundError("This version of the guide does not exist.")
     number = number or len(versions)
     selected = versions[len(versions) - number]
     return {
@@ -146,21 +146,20 @@ def write_guide(
     _require_editor(tx, context)
     slug, language_code = slugify(name or title), language.strip().lower()
     if not slug or not title.strip():
-        raise InvalidInputError("Give the page a title with letters or digits: its address is made from it.")
+        raise InvalidInputError("The title must contain letters or digits, because the URL is derived from it.")
     if not _LANGUAGE_PATTERN.fullmatch(language_code):
-        raise InvalidInputError("Write the language as two letters, such as de.")
+        raise InvalidInputError("Enter a two-letter language code, such as de.")
     if not text.strip():
-        raise InvalidInputError("Write something on the page, or remove it.")
+        raise InvalidInputError("The guide is empty. Enter some text, or remove the guide.")
     subject = f"{slug}/{language_code}"
     versions = office_records.load_office_records(tx, context, EDITOR, (GUIDE, HANDBOOK)).get(subject, ())
     latest_ms = versions[0].at_ms if versions else 0
     visible_ms = latest_ms if versions and versions[0].fields.get("text") else 0
     if after_ms == 0 != visible_ms:
-        raise InvalidInputError("There is such a page already. Open it to change it, or choose another title.")
+        raise InvalidInputError("This guide already exists. Edit it or choose another title.")
     if after_ms is not None and after_ms != visible_ms:
         raise InvalidInputError(
-            "There is a newer version than the one that you have changed. Look at it, and save yours again if it "
-            "shall take its place.",
+            "Someone saved a newer version while you were editing. Review it, then save again to replace it.",
             problem="changed",
         )
     fields = {"title": title.strip(), "text": text.strip()} | ({"note": note.strip()} if note.strip() else {})
@@ -188,7 +187,7 @@ def remove_guide(tx: Transaction, context: NodeContext, *, name: str, language: 
                     # Use each collection's own title, so that a deletion does not leak a members-only title.
                     rows.append((collection, subject, {"title": versions[0].fields["title"]}))
     if not rows:
-        raise NotFoundError("The co-op has no such page.")
+        raise NotFoundError("This guide does not exist.")
     post_commit = office_records.publish_office_records(tx, context, rows, latest_ms)
     return publication_status.get_publication_status(tx, context), post_commit
 
@@ -198,9 +197,7 @@ def remove_guide(tx: Transaction, context: NodeContext, *, name: str, language: 
 
 def _require_editor(tx: Transaction, context: NodeContext) -> None:
     if not is_editor(tx, context):
-        raise NodeError(
-            "Only an editor writes the co-op's pages. Members elect one: `coopnode vote propose --elect editor`."
-        )
+        raise NodeError("Only an editor can write guides. To elect one: `coopnode vote propose --elect editor`.")
 
 
 def _select_language(available: Collection[str], preferred: str) -> str:

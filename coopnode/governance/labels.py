@@ -73,16 +73,16 @@ def get_parameter_label(name: str) -> str:
     """Return the label of a policy parameter, falling back to its quoted name."""
     labels = {
         "fee_bp": _("the fee on members' sales"),
-        "central_billing": _("whether members pay each other through the co-op's bill"),
-        "admission": _("who admits newcomers"),
-        "seconders": _("how many must second a proposal"),
-        "attesters": _("how many must vouch for each criterion of a newcomer"),
-        "wait_ms": _("how long newcomers wait for their vote"),
-        "late_ms": _("how long a poll goes on if its result turns late"),
-        "dormant_ms": _("how long a member may miss all polls before it counts as dormant"),
+        "central_billing": _("whether members pay each other through the monthly statement"),
+        "admission": _("who admits new members"),
+        "seconders": _("the number of seconds a proposal needs"),
+        "attesters": _("the number of attestations a new member needs per criterion"),
+        "wait_ms": _("the waiting period before new members can vote"),
+        "late_ms": _("the poll extension after a late change of result"),
+        "dormant_ms": _("the period of inactivity before a member becomes dormant"),
         "teller_seats": _("the number of tellers"),
-        "reconvene_ms": _("how long lost tellers have to come back"),
-        "settle_ms": _("how long ballots have to arrive after closing"),
+        "reconvene_ms": _("the time unreachable tellers have to return"),
+        "settle_ms": _("the grace period for ballots after closing"),
     }
     return labels.get(name, f"'{name.removeprefix(CRITERION_PREFIX)}'")
 
@@ -102,7 +102,7 @@ def format_duration(ms: int) -> str:
         return ngettext("{number} minute", "{number} minutes", ms // _MINUTE_MS)
     if ms >= SECOND_MS and ms % SECOND_MS == 0:
         return ngettext("{number} second", "{number} seconds", ms // SECOND_MS)
-    return f"{ms} ms" if ms else _("no time")
+    return f"{ms} ms" if ms else _("0 seconds")
 
 
 def format_percent(share_bp: int) -> str:
@@ -125,18 +125,18 @@ def format_policy_value(name: str, value: PolicyValue) -> str:
 def serialize_rule(rule: VotingRule) -> Json:
     """Return a decision rule as JSON, including a description."""
     threshold = (
-        _("more than half of yes and no")
+        _("more than half of the yes and no votes")
         if rule.threshold_bp == 5_000
-        else _("at least {share} of yes and no", share=format_percent(rule.threshold_bp))
+        else _("at least {share} of the yes and no votes", share=format_percent(rule.threshold_bp))
     )
     parts = [
         _("{duration} notice", duration=format_duration(rule.notice_ms)) if rule.notice_ms else _("no notice"),
         _("{duration} to vote", duration=format_duration(rule.window_ms)),
-        _("{share} must take part", share=format_percent(rule.quorum_bp)) if rule.quorum_bp else _("no quorum"),
+        _("{share} quorum", share=format_percent(rule.quorum_bp)) if rule.quorum_bp else _("no quorum"),
         threshold,
-        _("in force after {duration}", duration=format_duration(rule.timelock_ms))
+        _("takes effect after {duration}", duration=format_duration(rule.timelock_ms))
         if rule.timelock_ms
-        else _("in force at once"),
+        else _("takes effect immediately"),
     ]
     return {
         "notice_ms": rule.notice_ms,
@@ -163,12 +163,12 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
     kind, member = fields["what"], fields.get("member", b"")
     match kind:
         case "resolve":
-            return make_phrase("says what the members want")
+            return make_phrase("adopts a resolution")
         case "set" if str(fields["name"]).startswith(CRITERION_PREFIX):
             criterion, question = fields["name"].removeprefix(CRITERION_PREFIX), fields["value"]
             if question:
                 return make_phrase(
-                    "asks members to be '{criterion}': {question}", criterion=criterion, question=question
+                    "requires members to be '{criterion}': {question}", criterion=criterion, question=question
                 )
             return make_phrase("drops '{criterion}'", criterion=criterion)
         case "set":
@@ -183,7 +183,7 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
         case "rule":
             text = serialize_rule(VotingRule(*fields["rule"]))["text"]
             return make_phrase(
-                "changes how decisions of the class '{decision}' are taken: {rule}",
+                "changes the rule for '{decision}' decisions: {rule}",
                 decision=fields["decision"],
                 rule=text,
             )
@@ -206,12 +206,12 @@ def describe_effect(fields: Mapping[str, Any]) -> Phrase:
         case "reinstate":
             return make_phrase("makes {member} a full member", member=member)
         case "appeal":
-            return make_phrase("lifts an expulsion")
+            return make_phrase("overturns an expulsion")
         case "rekey":
             number = format_key_fingerprint(fields["statement"])
-            return make_phrase("gives {member} a new key, number {number}", member=member, number=number)
+            return make_phrase("gives {member} a new key with fingerprint {number}", member=member, number=number)
         case _other:
-            return make_phrase("does something that this version does not know: {what}", what=kind)
+            return make_phrase("has an effect that this version does not support: {what}", what=kind)
 
 
 def format_key_fingerprint(statement: bytes) -> str:
@@ -265,7 +265,7 @@ def format_result(count: CountResult, proposal: Mapping[str, Any]) -> str:
         elif kind == "median":
             below, same, above = map(i18n.format_integer, figures)
             median = format_policy_value(proposal["effect"].get("name", ""), chosen[0])
-            text = _("{median} is the median: {below} below, {same} the same, {above} above")
+            text = _("median {median}: {below} below, {same} equal, {above} above")
             parts.append(text.format(median=median, below=below, same=same, above=above))
         else:
             # Ranked ballots have fractional weights, but all are whole in the first round.
@@ -278,7 +278,7 @@ def format_result(count: CountResult, proposal: Mapping[str, Any]) -> str:
         parts.append(ngettext("{number} abstained", "{number} abstained", count.abstain))
     text = ", ".join(parts) or _("no ballots")
     if options and count.chosen:
-        text += _("; chosen: {names}", names=", ".join(options[item] for item in count.chosen))
+        text += _("; selected: {names}", names=", ".join(options[item] for item in count.chosen))
     return text
 
 

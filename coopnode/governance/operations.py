@@ -61,9 +61,9 @@ def second_proposal(tx: Transaction, context: NodeContext, *, proposal: str) -> 
     """Second a proposal so that it goes to a vote."""
     statement = find_proposal(tx, context, proposal)
     if statement.member_id == context.member_id:
-        raise NodeError("This is your own proposal: another member must second it.")
+        raise NodeError("You cannot second your own proposal.")
     if GovernanceView(tx, context).get_state(statement.statement_id) != "proposed":
-        raise NodeError("This has come to a vote already: `coopnode vote cast` is what it needs now.")
+        raise NodeError("Voting on this proposal has already started. Use `coopnode vote cast`.")
     post_commit = service.second_proposal(tx, context, statement.statement_id)
     post_commit.merge(context.process_pending(tx))
     return serialize_proposal(tx, context, statement), post_commit
@@ -79,9 +79,9 @@ def cast_ballot(
     if poll is None:
         state = GovernanceView(tx, context).get_state(statement.statement_id)
         raise NodeError(
-            "This has not come to a vote yet. `coopnode vote show` says what it waits for."
+            "Voting has not started yet. Run `coopnode vote show` to see why."
             if state == "proposed"
-            else "This vote is over and decided. `coopnode vote show` has the result."
+            else "Voting has ended. Run `coopnode vote show` to see the result."
         )
     fields = GovernanceView(tx, context).get_fields(poll.proposal)
     if isinstance(choice, str):
@@ -149,8 +149,8 @@ def serialize_proposal(tx: Transaction, context: NodeContext, proposal: SignedSt
     )
     if last_count is not None:
         block, change = last_count
-        assert change.poll is not None, "a count is of a poll"
-        assert change.count is not None, "this is one"
+        assert change.poll is not None, "a tally always belongs to a poll"
+        assert change.count is not None, "this change is a tally"
         tally = PollTally(change.count, len(change.poll.voters), change.poll.quorum)
         details["counted"] = {"page": block.slot, "time_ms": block.time_ms} | labels.serialize_tally(
             tally, governance.get_fields(proposal)
@@ -171,9 +171,9 @@ def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedSta
         if prefix and proposal.statement_id.hex().startswith(prefix)
     ]
     if not matches:
-        raise NotFoundError(f"No proposal begins with '{text}'. `coopnode vote list` lists them.")
+        raise NotFoundError(f"No proposal ID starts with '{text}'. Run `coopnode vote list` to see all proposals.")
     if len(matches) > 1:
-        raise InvalidInputError(f"'{text}' fits {len(matches)} proposals: give more of the id.")
+        raise InvalidInputError(f"'{text}' matches {len(matches)} proposals. Enter more of the ID.")
     return matches[0]
 
 

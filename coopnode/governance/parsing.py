@@ -34,9 +34,7 @@ def parse_duration(text: str) -> int:
     match = re.fullmatch(r"([0-9]{1,9})(s|m|h|d|w|y)(?:ec|in|ours?|ays?|eeks?|ears?)?", cleaned)
     duration_ms = 0 if cleaned == "0" else -1 if match is None else int(match[1]) * _UNITS_MS[match[2]]
     if not 0 <= duration_ms <= MAX_DURATION_MS:
-        raise InvalidInputError(
-            f"'{text}' is not a length of time: write 20s, 10m, 12h, 7d, 2w or 1y, at most 10 years."
-        )
+        raise InvalidInputError(f"'{text}' is not a valid duration: use 20s, 10m, 12h, 7d, 2w or 1y, up to 10 years.")
     return duration_ms
 
 
@@ -46,7 +44,7 @@ def parse_percentage(text: str) -> int:
     share_bp = -1 if match is None else int(match[1]) * 100 + int((match[2] or "").ljust(2, "0"))
     if not 0 <= share_bp <= 10_000:
         raise InvalidInputError(
-            f"'{text}' is not a percentage: write 0 to 100, with at most two decimals, such as 66.67."
+            f"'{text}' is not a valid percentage: use 0 to 100 with at most two decimals, such as 66.67."
         )
     return share_bp
 
@@ -60,10 +58,8 @@ def parse_policy_value(name: str, text: str) -> int | str:
             return int(match[1])
         if stripped.endswith("%"):
             return parse_percentage(stripped)
-        problem = "could mean two things" if re.fullmatch(r"[0-9.,]+", stripped) else "is not a share"
-        raise InvalidInputError(
-            f"'{text}' {problem}: write a percentage, such as 1.5%, or hundredths of a percent, such as 150bp."
-        )
+        problem = "is ambiguous" if re.fullmatch(r"[0-9.,]+", stripped) else "is not a percentage"
+        raise InvalidInputError(f"'{text}' {problem}: use a percentage such as 1.5% or basis points such as 150bp.")
     if name.endswith("_ms"):
         return parse_duration(stripped)
     return int(stripped) if re.fullmatch(r"-?[0-9]{1,15}", stripped) else text
@@ -80,12 +76,12 @@ def parse_choice(text: str, method: str, options: Sequence[str], name: str = "")
         return ABSTAIN
     if method == "yes_no":
         if answer is None:
-            raise InvalidInputError(f"'{text}' is no answer to this question: say yes, no or abstain.")
+            raise InvalidInputError(f"'{text}' is not a valid answer: use yes, no or abstain.")
         return answer
     if method == "number":
         number = parse_policy_value(name, stripped)
         if not isinstance(number, int):
-            raise InvalidInputError(f"'{text}' is not a number: this vote asks for one, or say abstain.")
+            raise InvalidInputError(f"'{text}' is not a number: enter a number or abstain.")
         return number
     if method in ("score", "star"):
         return _parse_scores(stripped, options)
@@ -94,7 +90,7 @@ def parse_choice(text: str, method: str, options: Sequence[str], name: str = "")
         parts = stripped.split()
     chosen = [parse_option(part, options) for part in parts if part]
     if len(set(chosen)) < len(chosen) or not chosen:
-        raise InvalidInputError(f"Name each choice once, {_format_example(method, options)}.")
+        raise InvalidInputError(f"List each option once, {_format_example(method, options)}.")
     return chosen if method == "ranked" else sorted(chosen)
 
 
@@ -110,8 +106,8 @@ def parse_option(text: str, options: Sequence[str]) -> int:
     if len(prefix_matches) == 1:
         return prefix_matches[0]
     listing = ", ".join(f"{number} {label}" for number, label in enumerate(options, 1))
-    problem = "fits several choices" if prefix_matches or exact else "is not one of the choices"
-    raise InvalidInputError(f"'{text.strip()}' {problem}: {listing}. Write the name or the number.")
+    problem = "matches several options" if prefix_matches or exact else "is not one of the options"
+    raise InvalidInputError(f"'{text.strip()}' {problem}: {listing}. Enter the name or the number.")
 
 
 def _parse_scores(text: str, options: Sequence[str]) -> list[int]:
@@ -122,11 +118,11 @@ def _parse_scores(text: str, options: Sequence[str]) -> list[int]:
         match = re.match(r"(.+?)\s*[=:]\s*([0-9]+)(?:\s*[,;]\s*|\s+|$)", rest)
         if match is None or int(match[2]) > MAX_SCORE:
             raise InvalidInputError(
-                f"'{rest}' gives no points: write each choice with 0 to 5, {_format_example('score', options)}."
+                f"'{rest}' is not a valid score: give each option 0 to 5 points, {_format_example('score', options)}."
             )
         index = parse_option(match[1], options)
         if index in scores:
-            raise InvalidInputError(f"'{options[index]}' has points twice: name each choice once.")
+            raise InvalidInputError(f"'{options[index]}' is scored twice: list each option once.")
         scores[index] = int(match[2])
         rest = rest[match.end() :]
     if not scores:
@@ -140,5 +136,5 @@ def _format_example(method: str, options: Sequence[str]) -> str:
     if method in ("score", "star"):
         return "such as '" + ", ".join(f"{label}={points}" for label, points in zip(sample, (5, 2), strict=False)) + "'"
     if method == "ranked":
-        return "the best first, such as '" + " > ".join(sample) + "'"
+        return "best first, such as '" + " > ".join(sample) + "'"
     return "such as '" + ", ".join(sample) + "'"

@@ -99,7 +99,7 @@ def build_effect(tx: Transaction, context: NodeContext, requested: Json) -> dict
             effect["statement"] = bytes.fromhex(effect["statement"])
     except (TypeError, ValueError, KeyError, AttributeError) as error:
         raise InvalidInputError(
-            "This is not what a proposal can do: docs/api.md has all effects with their fields."
+            "Invalid proposal effect. See the API reference for the supported effects and their fields."
         ) from error
     return effect
 
@@ -144,8 +144,8 @@ def _resolve_key_claim(context: NodeContext, line: str) -> tuple[bytes, bytes]:
         if entry.identity_id == claim.prev and entry.is_current:
             return entry.member_id, claim.signed.to_bytes()
     raise InvalidInputError(
-        "This new key goes on after none that the co-op has on record: the member has changed its key since, or it is "
-        "of another co-op. Whoever has sent you the line must make a new one."
+        "This key claim does not match any identity on the co-op's roster. The member has since rotated their "
+        "key, or the claim is for another co-op. Ask the sender for a new one."
     )
 
 
@@ -158,7 +158,7 @@ def _find_own_expulsion(context: NodeContext) -> bytes:
             and poll.enact_at_ms is not None
         ):
             return poll.poll_id
-    raise NodeError("There is nothing to appeal against: no vote has decided to expel you.")
+    raise NodeError("There is nothing to appeal: no vote has decided to expel you.")
 
 
 def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
@@ -167,8 +167,8 @@ def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
     offices = [name for name, holders in roster.offices.items() if member_id in dict(holders)]
     offices += [effects.TELLERS_OFFICE] if member_id in roster.elected else []
     if len(offices) != 1:
-        problem = f"holds {len(offices)} offices: say which one" if offices else "holds no office"
-        raise InvalidInputError(f"This member {problem}. `coopnode coop tellers` lists who holds what.")
+        problem = f"holds {len(offices)} offices: specify which one" if offices else "holds no office"
+        raise InvalidInputError(f"This member {problem}. Run `coopnode coop tellers` to see the officeholders.")
     return offices[0]
 
 
@@ -200,8 +200,8 @@ def _check_parameter_range(context: NodeContext, name: str, value: int | str) ->
     if not low <= value <= high:
         requested, minimum, maximum = (labels.format_policy_value(name, number) for number in (value, low, high))
         raise InvalidInputError(
-            f"{requested} is too far: one decision may set {labels.get_parameter_label(name)} from {minimum} to "
-            f"{maximum}."
+            f"{requested} is out of range: one decision can set {labels.get_parameter_label(name)} to between "
+            f"{minimum} and {maximum}."
         )
 
 
@@ -210,7 +210,7 @@ def _resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> byte
     member_id = resolve_member(tx, context, text)
     if not context.require_membership().roster.is_active(member_id):
         raise InvalidInputError(
-            f"{get_display_name(tx, context, member_id)} has no vote now, and only who has one can hold an office."
+            f"{get_display_name(tx, context, member_id)} currently has no voting rights and cannot hold an office."
         )
     return member_id
 
@@ -226,4 +226,4 @@ def find_policy_parameter(context: NodeContext, policy: Iterable[Json], text: st
     for parameter in policy:
         if parameter["name"] == name:
             return parameter
-    raise NotFoundError(f"There is no value called '{text}'. `coopnode policy` lists them.")
+    raise NotFoundError(f"Unknown policy parameter '{text}'. Run `coopnode policy` to list them.")

@@ -46,7 +46,7 @@ class GovernanceViews:
             (candidate for candidate in self.governance.list_proposals() if candidate.statement_id == proposal_id), None
         )
         if proposal is None:
-            raise NotFoundError("This proposal is not known here.")
+            raise NotFoundError("Proposal not found.")
         details = self._with_final_tally(self.governance.serialize_detail(proposal), self._get_final_counts())
         del details["mine"]
         entries = [
@@ -69,14 +69,14 @@ class GovernanceViews:
         """Return one block of the minutes with the full list of voters. Raises NotFoundError."""
         block = next((candidate for candidate in self._get_blocks() if str(candidate.slot) == slot), None)
         if block is None:
-            raise NotFoundError("The minute book has no page with this number: some numbers are left out.")
+            raise NotFoundError("The minutes have no entry with this number. Some numbers are skipped.")
         return minutes.serialize_block(block, self._voice)
 
     def get_policy(self, name: str) -> Json:
         """Return a policy parameter with its history. Raises NotFoundError."""
         policy = next((candidate for candidate in self.governance.list_policy() if candidate["name"] == name), None)
         if policy is None:
-            raise NotFoundError("The co-op has set no such value.")
+            raise NotFoundError("Policy not found.")
         return policy | {
             "history": parameter_history.get_parameter_history(self._tx, self._context.require_membership(), name)
         }

@@ -32,15 +32,15 @@ ProposalStateName = Literal[
 class MinutesRequest(ApiRequest, frozen=True, kw_only=True):
     """Pagination of the minutes."""
 
-    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="How many pages.")] = 20
-    offset: Annotated[int, Meta(ge=0, le=MAX_ROW_OFFSET, description="How many to pass over.")] = 0
+    limit: Annotated[int, Meta(ge=1, le=MAX_LIMIT, description="Maximum number of blocks.")] = 20
+    offset: Annotated[int, Meta(ge=0, le=MAX_ROW_OFFSET, description="Number of blocks to skip.")] = 0
 
 
 class ProposalEffectSchema(ApiResponse, frozen=True, kw_only=True):
     """What happens if a proposal passes."""
 
-    what: Annotated[str, describe_field("A word of the specification, 11.13.")]
-    text: Annotated[str, describe_field("Goes on after the word it.")]
+    what: Annotated[str, describe_field("Effect kind, as defined in protocol/spec/voting.md.")]
+    text: Annotated[str, describe_field("Description that completes a sentence starting with 'it'.")]
 
 
 class TallySchema(ApiResponse, frozen=True, kw_only=True):
@@ -50,16 +50,17 @@ class TallySchema(ApiResponse, frozen=True, kw_only=True):
     voters: Count
     quorum: int | None = None
     turnout: str = ""
-    text: Annotated[str, describe_field("The result in words.")] = ""
+    text: Annotated[str, describe_field("Human-readable result.")] = ""
     abstain: int | None = None
-    doubled: Annotated[int | None, describe_field("Voters whose ballots contradict each other and do not count.")] = (
-        None
-    )
-    reached: Annotated[bool | None, describe_field("Whether enough have taken part.")] = None
+    doubled: Annotated[int | None, describe_field("Number of voters whose conflicting ballots were discarded.")] = None
+    reached: Annotated[bool | None, describe_field("Whether the quorum was reached.")] = None
     carried: bool | None = None
-    chosen: Annotated[tuple[PolicyValueField, ...], describe_field("Options in order, or the median of a number.")] = ()
+    chosen: Annotated[
+        tuple[PolicyValueField, ...], describe_field("Winning options in order, or the median for a numeric poll.")
+    ] = ()
     rounds: Annotated[
-        tuple[tuple[Any, ...], ...], describe_field("[word, options, chosen, figures], as in the specification, 11.5.")
+        tuple[tuple[Any, ...], ...],
+        describe_field("[word, options, chosen, figures], as defined in protocol/spec/voting.md."),
     ] = ()
 
 
@@ -73,15 +74,17 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
     said_ms: TimestampMs
     method: Literal["yes_no", "number", "approval", "score", "star", "ranked"]
     effect: ProposalEffectSchema
-    decision: Annotated[str | None, describe_field("The class of decision; null: it could not come to a vote now.")]
-    hidden: Annotated[bool, describe_field("Whether results are shown only when the poll has closed.")]
+    decision: Annotated[
+        str | None, describe_field("Decision class; null if the proposal cannot currently be put to a vote.")
+    ]
+    hidden: Annotated[bool, describe_field("Whether results are hidden until the poll closes.")]
     review_ms: int | None
     state: ProposalStateName
     opens_ms: int | None
     closes_ms: int | None
     enact_ms: int | None
-    page: Annotated[int | None, describe_field("The page of the minute book that says how it has ended.")]
-    official: Annotated[bool, describe_field("Whether the poll is over, by the minute book.")]
+    page: Annotated[int | None, describe_field("Number of the block that records the result.")]
+    official: Annotated[bool, describe_field("Whether the result is finalized.")]
     tally: TallySchema | None
 
 
@@ -129,7 +132,7 @@ class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):
 class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True):
     """One entry in the minutes."""
 
-    what: Annotated[str, describe_field("One word for programs: opened, counted, enacted, value, joined and so on.")]
+    what: Annotated[str, describe_field("Machine-readable kind: opened, counted, enacted, value, joined and so on.")]
     text: str
     poll: HexHash | None
     title: str | None
@@ -151,13 +154,13 @@ class ProposalDetailResponse(ProposalSchema, frozen=True, kw_only=True):
     text: str
     options: tuple[str, ...]
     seats: int
-    rule: Annotated[VotingRuleSchema | None, describe_field("null: it is over.")]
-    reach: Annotated[tuple[int, ...] | None, describe_field("Least and greatest number that a ballot may name.")]
-    seconds: Annotated[tuple[str, ...], describe_field("Who has seconded it.")]
+    rule: Annotated[VotingRuleSchema | None, describe_field("Null once the poll has ended.")]
+    reach: Annotated[tuple[int, ...] | None, describe_field("Minimum and maximum value allowed on a ballot.")]
+    seconds: Annotated[tuple[str, ...], describe_field("Members who seconded the proposal.")]
     seconds_needed: int
     ballots: tuple[BallotSchema, ...]
     comments: tuple[ProposalCommentSchema, ...]
-    outcome: Annotated[ProposalCommentSchema | None, describe_field("What the proposer has said of what came of it.")]
+    outcome: Annotated[ProposalCommentSchema | None, describe_field("The proposer's outcome statement.")]
     minutes: tuple[DatedMinutesEntrySchema, ...]
 
 
@@ -187,15 +190,15 @@ class PolicyParameterSchema(ApiResponse, frozen=True, kw_only=True):
     value: PolicyValueField | None
     text: str
     meaning: str
-    decision: Annotated[str, describe_field("The class of decision that sets it.")]
+    decision: Annotated[str, describe_field("The decision class that sets it.")]
     reach: Annotated[
-        tuple[int, ...] | None, describe_field("Least and greatest value that one decision can set from here.")
+        tuple[int, ...] | None, describe_field("Minimum and maximum value reachable in a single decision.")
     ]
-    bounds: Annotated[tuple[int, ...] | None, describe_field("Least and greatest value ever.")]
+    bounds: Annotated[tuple[int, ...] | None, describe_field("Absolute minimum and maximum value.")]
     reach_text: tuple[str, ...] | None
     bounds_text: tuple[str, ...] | None
-    words: Annotated[tuple[str, ...], describe_field("What a text may be; empty: anything.")]
-    page: Annotated[int | None, describe_field("The page that has set it; null: the default holds.")]
+    words: Annotated[tuple[str, ...], describe_field("Allowed text values; empty if unrestricted.")]
+    page: Annotated[int | None, describe_field("Number of the block that set the value; null if the default applies.")]
     since_ms: int | None
 
 
@@ -206,7 +209,7 @@ class PolicyHistoryEntrySchema(ApiResponse, frozen=True, kw_only=True):
     text: str
     page: int
     since_ms: TimestampMs
-    proposal: Annotated[HexHash | None, describe_field("The vote that has set it; null: the charter.")]
+    proposal: Annotated[HexHash | None, describe_field("The proposal that set the value; null if the charter did.")]
 
 
 class PolicyHistoryResponse(PolicyParameterSchema, frozen=True, kw_only=True):
@@ -234,11 +237,11 @@ class MembershipSchema(ApiResponse, frozen=True, kw_only=True):
     name: str
     status: Literal["active", "newcomer", "associate", "dormant", "suspended", "left", "expelled"]
     since_ms: TimestampMs
-    sponsor_name: Annotated[str | None, describe_field("Who has brought it in; null: a founder.")]
+    sponsor_name: Annotated[str | None, describe_field("The inviting member; null for a founder.")]
     absent_since_ms: int | None
     votes_from_ms: int | None
     suspended_until_ms: int | None
-    criteria: Annotated[tuple[str, ...], describe_field("Voted criteria that enough members vouch for.")]
+    criteria: Annotated[tuple[str, ...], describe_field("Voted criteria that enough members have attested.")]
 
 
 class RosterResponse(PaginatedResponse, frozen=True, kw_only=True):
@@ -275,8 +278,8 @@ class TellersResponse(ApiResponse, frozen=True, kw_only=True):
     """The current tellers and office holders."""
 
     term: int
-    elected_until_ms: Annotated[int | None, describe_field("End of the term of the elected ones.")]
-    warning: Annotated[str | None, describe_field("A sentence, where that is near and no election is under way.")]
+    elected_until_ms: Annotated[int | None, describe_field("End of the elected tellers' term.")]
+    warning: Annotated[str | None, describe_field("Set if the term ends soon and no election is in progress.")]
     needed: TellerQuorumSchema
     tellers: tuple[TellerSchema, ...]
     offices: dict[str, tuple[OfficeHolderSchema, ...]]

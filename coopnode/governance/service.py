@@ -66,7 +66,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
     try:
         voting.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
     except ProtocolError as error:  # the rollback discards the signed statement
-        message = f"This could not come to a vote: {error.detail}."
+        message = f"This proposal cannot be put to a vote: {error.detail}."
         raise InvalidInputError(message, problem=error.reason.value) from error
     return proposal, PostCommit(own_items=[item])
 
@@ -79,19 +79,13 @@ def require_voting_rights(context: NodeContext) -> None:
         return  # non-members are reported elsewhere
     if entry.suspended_until_ms:
         until = labels.moment(entry.suspended_until_ms)
-        raise NodeError(_("You are suspended until {moment} and have no vote.", moment=until))
+        raise NodeError(_("You are suspended until {moment} and cannot vote.", moment=until))
     if entry.status == NEWCOMER:
         from_ms = labels.moment(state.get_voting_start_ms(entry))
-        raise NodeError(
-            _("You are new and have a vote from {moment} on. You can comment on everything.", moment=from_ms)
-        )
+        raise NodeError(_("As a new member, you can vote from {moment}. You can already comment.", moment=from_ms))
     if entry.status == DORMANT:
-        raise NodeError(
-            "You have missed all votes for long and count as dormant: `coopnode coop wake` gives you your vote."
-        )
-    raise NodeError(
-        "You trade without a vote. The members can give you one: ask one of them to propose it (`--reinstate`)."
-    )
+        raise NodeError("Your membership is dormant due to inactivity. Run `coopnode coop wake` to vote again.")
+    raise NodeError("You are a non-voting associate. Ask a member to propose full membership (`--reinstate`).")
 
 
 def second_proposal(tx: Transaction, context: NodeContext, proposal_id: bytes) -> PostCommit:
@@ -106,20 +100,18 @@ def cast_ballot(
     """Cast or change this member's ballot."""
     now_ms = context.env.now_ms()
     if now_ms < poll.opens_at_ms:
-        raise NodeError("Voting has not begun: until then there is time to read, ask and comment.")
+        raise NodeError("Voting has not started. You can read and comment in the meantime.")
     if now_ms >= poll.closes_at_ms:
-        raise NodeError("This poll is closed and being counted. `coopnode vote show` says what comes of it.")
+        raise NodeError("This poll is closed and being counted. Run `coopnode vote show` for the result.")
     if context.member_id not in poll.electorate:
         require_voting_rights(context)
-        raise NodeError(
-            "You have no vote here: who votes was settled when this was put to the vote, and you came later."
-        )
+        raise NodeError("You are not eligible for this poll: it opened before you gained voting rights.")
     if isinstance(choice, int) and not poll.low <= choice <= poll.high:
         name = poll.effect.get("name", "")
         low, high = labels.format_policy_value(name, poll.low), labels.format_policy_value(name, poll.high)
         requested = labels.format_policy_value(name, choice)
         raise InvalidInputError(
-            _("{value} is too far: this vote can set it from {low} to {high}.", value=requested, low=low, high=high)
+            _("{value} is out of range: this poll allows {low} to {high}.", value=requested, low=low, high=high)
         )
     fields: dict[str, Any] = {"proposal": poll.poll_id, "choice": choice}
     earlier = ballot_lists.build_earlier_field(_get_own_ballot(tx, context, poll))
@@ -155,7 +147,7 @@ def add_comment(tx: Transaction, context: NodeContext, proposal_id: bytes, text:
 def publish_outcome(tx: Transaction, context: NodeContext, proposal: SignedStatement, text: str) -> PostCommit:
     """Publish the proposer's outcome statement for a poll."""
     if proposal.member_id != context.member_id:
-        raise NodeError("Only the proposer writes what came of a vote; `coopnode vote comment` is for everybody.")
+        raise NodeError("Only the proposer can publish the outcome. Use `coopnode vote comment` instead.")
     return PostCommit(
         own_items=[context.sign_statement(tx, statements.OUTCOME, {"proposal": proposal.statement_id, "text": text})]
     )
@@ -173,7 +165,7 @@ def leave_coop(tx: Transaction, context: NodeContext, reason: str) -> PostCommit
     """Leave the co-op, effective with the next block."""
     membership = context.require_membership()
     if membership.roster.active == (context.member_id,):
-        raise NodeError("You are the only active member: nobody could write down that you leave. Just stop the node.")
+        raise NodeError("You are the only active member, so nobody could record your departure. Stop the node instead.")
     return PostCommit(
         own_items=[context.sign_statement(tx, statements.LEAVE, {"slot": membership.roster.slot, "why": reason})]
     )
@@ -184,7 +176,7 @@ def reactivate_membership(tx: Transaction, context: NodeContext) -> PostCommit:
     membership = context.require_membership()
     entry = membership.roster.members.get(context.member_id)
     if entry is None or entry.status != DORMANT:
-        raise NodeError("This member is not dormant: there is nothing to wake.")
+        raise NodeError("This member is not dormant and does not need reactivating.")
     return PostCommit(own_items=[context.sign_statement(tx, statements.REACTIVATE, {"slot": membership.roster.slot})])
 
 

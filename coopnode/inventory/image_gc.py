@@ -59,9 +59,9 @@ async def run_image_gc(host: ImageGcHost) -> None:
                 lambda tx: collect_unused_images(tx, image_store, context.member_id, context.env.now_ms() / 1_000)
             )
         except OSError as error:
-            log.warning("the pictures could not be looked through: %s", error.strerror)
+            log.warning("Image garbage collection failed: %s", error.strerror)
         else:
-            log.info("%d pictures have gone that nothing names any more", deleted_count)
+            log.info("Deleted %d unreferenced images", deleted_count)
 
 
 def iter_records_with_hashes(tx: Transaction, member_id: bytes) -> Iterator[tuple[str, bytes, bytes]]:

@@ -27,8 +27,8 @@ def set_stock(
     key = _parse_listing_key(sku)
     if own_records.get_own_record(tx, context, LISTING, key) is None:
         raise NotFoundError(
-            f"There is no article '{sku}' in your stock. `coopnode stock list` shows what there is; "
-            "new articles come with `coopnode stock import` or `coopnode stock add`."
+            f"Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
+            "it with `coopnode stock import` or `coopnode stock add`."
         )
     value: Json = {"said_ms": context.env.now_ms()}
     if available is None:
@@ -62,7 +62,7 @@ def remove_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[
     """Remove a listing and its stock from the catalog."""
     key = _parse_listing_key(sku)
     if own_records.get_own_record(tx, context, LISTING, key) is None:
-        raise NotFoundError(f"There is no article '{sku}' in your stock.")
+        raise NotFoundError(f"Product '{sku}' is not in your inventory.")
     tx.pending_edits.add(
         [(LISTING, key, None), *((STOCK, stock_key, None) for stock_key in _find_stock_keys(tx, context, key))]
     )
@@ -76,7 +76,7 @@ def show_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Js
     key = _parse_listing_key(sku)
     value = own_records.get_own_record(tx, context, LISTING, key)
     if value is None:
-        raise NotFoundError(f"There is no article '{sku}' in your stock.")
+        raise NotFoundError(f"Product '{sku}' is not in your inventory.")
     listing = records.decode_record(LISTING, key, value)
     return _summarize_listing(tx, context, key, value, is_pending=tx.pending_edits.get(LISTING, key)[0]) | {
         "listing": listing
@@ -149,7 +149,7 @@ def _parse_listing_key(sku: str) -> bytes:
     try:
         return records.make_listing_key(sku)
     except ProtocolError as error:
-        raise InvalidInputError(f"'{sku}' cannot be a sku: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(f"'{sku}' is not a valid SKU: {error.detail}.", problem=error.reason.value) from error
 
 
 def _summarize_listing(tx: Transaction, context: NodeContext, key: bytes, value: bytes, *, is_pending: bool) -> Json:

@@ -30,16 +30,16 @@ def set_reorder_rule(
     """Set a product's reorder point and quantity. `line` instead gives a shopping list line to buy."""
     listing = _find_listing(tx, context, sku)
     if listing is None:
-        raise NotFoundError(f"There is no article '{sku}' in your stock.")
+        raise NotFoundError(f"Product '{sku}' is not in your inventory.")
     if not 0 <= point_milli <= MAX_QUANTITY_MILLI:
-        raise InvalidInputError("Say how few may be left before you buy again: 0 or more.")
+        raise InvalidInputError("The reorder point must be 0 or more.")
     if not 1 <= lot <= MAX_REORDER_QUANTITY:
-        raise InvalidInputError(f"Buy from 1 to {MAX_REORDER_QUANTITY:,} at a time.")
+        raise InvalidInputError(f"The reorder quantity must be between 1 and {MAX_REORDER_QUANTITY:,}.")
     if not line:
         line = f"{lot} x {listing.get('gtin') or listing['title']}"
     parsed_line = parse.parse_line(line)
     if parsed_line is None or not (parsed_line.words or parsed_line.code):
-        raise InvalidInputError(f"'{line[:100]}' cannot be bought. Write it as on a shopping list: 25 kg rye flour.")
+        raise InvalidInputError(f"'{line[:100]}' is not a valid shopping list line. Example: 25 kg rye flour.")
     rule = ReorderRuleRow(sku, point_milli, parsed_line.raw)
     tx.reorder_rules.save(rule)
     return _serialize_rule(tx, context, rule, listing), PostCommit()

@@ -70,7 +70,7 @@ def backup_lock(data_dir: DataDirectory) -> Iterator[None]:
         lock = DirectoryLock(data_dir.path / "backup.lock")
     except NodeError as error:
         if isinstance(error.__cause__, BlockingIOError):
-            raise NodeError("Another backup of this node is being made: wait until it has ended.") from error
+            raise NodeError("Another backup of this node is in progress. Wait for it to finish.") from error
         raise
     with lock:
         try:
@@ -202,7 +202,7 @@ def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -
         if info.is_encrypted:
             if passphrase is None:
                 raise keystore.WrongPassphraseError(
-                    "This backup is sealed: give the passphrase with which it was made."
+                    "This backup is encrypted. Enter the passphrase it was created with."
                 )
             key = keystore.derive_passphrase_key(passphrase, key)
         try:
@@ -210,7 +210,7 @@ def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -
             reader.read(0)
         except NodeError as error:
             if info.is_encrypted:
-                raise keystore.WrongPassphraseError("The passphrase is wrong, or this backup is damaged.") from error
+                raise keystore.WrongPassphraseError("The passphrase is wrong or the backup is corrupt.") from error
             raise NodeError(_CORRUPT_MESSAGE) from error
         try:
             archive.extract_archive(reader, target.path, (*INCLUDED_FILES, "node.db"))
@@ -223,12 +223,12 @@ def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -
     return info
 
 
-_CORRUPT_MESSAGE = "This backup is damaged or not whole. Copy it again, or take another one."
+_CORRUPT_MESSAGE = "This backup is corrupt or incomplete. Copy it again or use another backup."
 
 
 def _read_header(raw: BinaryIO) -> tuple[BackupInfo, bytes, dict[str, Any]]:
     if raw.read(len(MAGIC)) != MAGIC:
-        raise InvalidInputError("This file is no backup of `coopnode backup`, or was written by a newer version.")
+        raise InvalidInputError("This file was not created by `coopnode backup`, or was created by a newer version.")
     line = raw.readline(_MAX_HEADER_BYTES)
     try:
         header = json.loads(line)

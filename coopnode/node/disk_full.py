@@ -52,7 +52,7 @@ async def monitor_disk(database: Database, write: Callable[..., Awaitable[None]]
         except StorageUnavailableError:
             continue
         seen_failures = database.write_failures
-        log.warning("the disk takes data again")
+        log.warning("the disk is writable again")
         for connection in peers.get_connections().values():
             peers.schedule_catch_up(connection)
 

@@ -53,6 +53,6 @@ async def run_periodic_tasks(host: PeriodicTaskHost, sleep: Callable[[float], Aw
         except StorageUnavailableError:
             raise  # the supervisor retries once there is disk space
         except Exception:  # data from other members must not crash the node
-            log.exception("upkeep failed")
+            log.exception("periodic task failed")
         since_countersign_s += delay_s
         await sleep(delay_s)

@@ -243,7 +243,7 @@ class NodeRuntime:
             await self._update_scope()
         if post_commit.roster_changed:
             self.recent_changes.record_block(self.context.require_membership().roster.slot)
-            log.info("the minute book is at page %d now", self.context.require_membership().roster.slot)
+            log.info("chain advanced to block %d", self.context.require_membership().roster.slot)
             await self.start_coop_services()
             await self.gossiper.broadcast_status()
             if self._dialer is not None:
@@ -316,13 +316,13 @@ class NodeRuntime:
         previous_phase = self.context.publisher.phase
         await self.run_action(record_response)
         if previous_phase is not PublisherPhase.READY and self.context.publisher.phase is PublisherPhase.READY:
-            log.info("enough members have answered: publishing")
+            log.info("enough members have responded: publishing resumes")
             await self.start_coop_services()
 
     async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
         """Stop publishing because a duplicate node with this `instance` was detected."""
         if self.context.publisher.phase is not PublisherPhase.HALTED:
-            log.warning("publishing has stopped: %s", reason)
+            log.warning("publishing halted: %s", reason)
         await self.write(self.context.publisher.halt, reason, instance)
 
     async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
@@ -454,7 +454,7 @@ class NodeRuntime:
                 await self._run_on_writer(self.context.database.vacuum)
             except StorageError as error:
                 # Shrinking temporarily needs extra space. Free pages are reused even if it fails.
-                log.warning("the space of what was dropped could not be given back: %s", error)
+                log.warning("could not reclaim disk space: %s", error)
 
     def _on_peer_discovered(self, url: str, member_id: bytes) -> None:
         """Handle an address found by zeroconf."""
@@ -471,8 +471,8 @@ class NodeRuntime:
     def _on_task_done(self, task: asyncio.Task[None]) -> None:
         if task.cancelled() or self.failed is None or self.failed.done():
             return
-        error = task.exception() or RuntimeError(f"the task '{task.get_name()}' ended")
-        log.error("the node cannot go on: %s", error)
+        error = task.exception() or RuntimeError(f"the task '{task.get_name()}' exited unexpectedly")
+        log.error("fatal error, stopping the node: %s", error)
         self.failed.set_exception(error)
 
 

@@ -53,9 +53,9 @@ def backup_before_upgrade(data_dir: DataDirectory, passphrase: str | None, env: 
     with data_dir.lock(), backup.backup_lock(data_dir):
         file, reason = _create_backup(data_dir, url, keys.identity.member_id, env)
     if file is None:
-        return f"This node is taken over from an earlier version of coopnode. No copy of it was kept: {reason}."
+        return f"This node is being upgraded from an earlier version of coopnode. No backup was made: {reason}."
     return (
-        "This node is taken over from an earlier version of coopnode. Should you want to go back, install that one "
+        "This node is being upgraded from an earlier version of coopnode. To roll back, install that version "
         f"and run: coopnode restore {file}"
     )
 
@@ -67,7 +67,7 @@ def list_upgrade_backups(data_dir: DataDirectory) -> list[Path]:
 
 def _get_rollback_hint(data_dir: DataDirectory) -> str:
     backups = list_upgrade_backups(data_dir)
-    return f" Or go back to how this version left it: coopnode restore {backups[0]}" if backups else ""
+    return f" Or restore the backup made before the upgrade: coopnode restore {backups[0]}" if backups else ""
 
 
 def _create_backup(data_dir: DataDirectory, url: str, member_id: bytes, env: Environment) -> tuple[Path | None, str]:
@@ -77,7 +77,7 @@ def _create_backup(data_dir: DataDirectory, url: str, member_id: bytes, env: Env
     old_backups = list_upgrade_backups(data_dir)
     try:
         if url:
-            log.info("copying the node's database from PostgreSQL before %s takes it over", __version__)
+            log.info("copying the database from PostgreSQL before upgrading to %s", __version__)
             with open_read_only(data_dir.database, url) as tx:
                 snapshot.create_snapshot(tx, data_dir.database_copy)
         else:
@@ -93,16 +93,16 @@ def _create_backup(data_dir: DataDirectory, url: str, member_id: bytes, env: Env
             sum(path.stat().st_size for path in files if path.exists()) + MIN_FREE_BYTES - data_dir.get_free_bytes()
         )
         if missing_bytes > 0:
-            return None, f"the disk has no room for it ({missing_bytes / 1e6:,.0f} MB are missing)"
-        log.info("keeping a copy of the node before %s takes it over; a large one takes minutes", __version__)
+            return None, f"not enough disk space ({missing_bytes / 1e6:,.0f} MB more needed)"
+        log.info("backing up the node before upgrading to %s; this can take minutes", __version__)
         if not url:
             _link_or_copy(data_dir.database, data_dir.database_copy)
         node_info = {"name": config.load_config(data_dir.config).name, "member": member_id.hex(), "coop": ""}
         file = data_dir.path / f"{UPGRADE_BACKUP_PREFIX}{backup.format_timestamp(env.now_ms())}.backup"
         backup.write_backup(data_dir, node_info, file, env, None)
     except (OSError, StorageError, NodeError) as error:
-        log.warning("no copy could be made before the upgrade to %s: %s", __version__, error)
-        return None, "the disk did not take it"
+        log.warning("backup before the upgrade to %s failed: %s", __version__, error)
+        return None, "it could not be written to disk"
     for path in old_backups:
         path.unlink()
     return file, ""

@@ -168,13 +168,13 @@ def parse_strict_url(url: str) -> tuple[str, int]:
     """Return the host and port of a URL in strict form. Raises AddressNotAllowedError."""
     match = _STRICT_URL.fullmatch(url) if len(url) <= MAX_URL_LENGTH else None
     if match is None:
-        raise AddressNotAllowedError("it is not http(s)://host:port and nothing else")
+        raise AddressNotAllowedError("the URL must have the form http(s)://host:port")
     port = int(match["port"] or (443 if match["scheme"] == "https" else 80))
     if port not in (80, 443) and not 1024 <= port <= 65535:
-        raise AddressNotAllowedError(f"port {port} belongs to another service")
+        raise AddressNotAllowedError(f"port {port} is reserved for another service")
     host = match["six"] or match["name"]
     if parse_ip(host) is None and (match["six"] or _NUMERIC_LABEL.fullmatch(host.rstrip(".").rpartition(".")[2])):
-        raise AddressNotAllowedError("its host is a number that is not an address")  # 127.1, 0x7f000001, 2130706433
+        raise AddressNotAllowedError("the host is numeric but not a valid IP address")  # 127.1, 0x7f000001, 2130706433
     return host, port
 
 
@@ -222,7 +222,7 @@ class AddressPolicy:
         """Raise AddressNotAllowedError unless *host* is an allowed IP address."""
         ip = parse_ip(host)
         if ip is None:
-            raise AddressNotAllowedError(f"{host} is no address")
+            raise AddressNotAllowedError(f"{host} is not an IP address")
         kind = classify_ip(ip)
         if kind not in self.kinds:
             raise AddressNotAllowedError(f"{ip} is {kind}")
@@ -317,7 +317,7 @@ def open_client(
     async def reject_redirect(
         _: aiohttp.ClientSession, __: SimpleNamespace, params: aiohttp.TraceRequestRedirectParams
     ) -> NoReturn:
-        raise AddressNotAllowedError(f"{params.url} sends elsewhere")
+        raise AddressNotAllowedError(f"{params.url} redirects to another URL")
 
     trace = aiohttp.TraceConfig()
     trace.on_request_redirect.append(reject_redirect)

@@ -60,8 +60,8 @@ class AntiEntropy:
             if candidate != peer and is_evaluation_complete(stats, now_ms):
                 self._gossip.broadcaster.reset_stats(connections[candidate])
         if peer is not None:
-            log.info("%r has told nothing of what others tell: it is given up for another", connections[peer])
-            connections[peer].close(None, "this link has told nothing; another is tried")
+            log.info("Disconnecting %r: it relayed no gossip; trying another peer", connections[peer])
+            connections[peer].close(None, "no gossip was relayed; trying another peer")
 
     def _shuffle(self, members: Iterable[bytes]) -> list[bytes]:
         return self._context.env.shuffle(sorted(members))

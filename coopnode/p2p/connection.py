@@ -115,7 +115,7 @@ class PeerConnection:
         self._close_events: list[SessionEvent] = []
 
     def __repr__(self) -> str:
-        return f"<link to {'?' if self.peer is None else self.peer.hex()[:8]} {self.session.state.name}>"
+        return f"<connection to {'?' if self.peer is None else self.peer.hex()[:8]} {self.session.state.name}>"
 
     @property
     def is_open(self) -> bool:
@@ -165,7 +165,7 @@ class PeerConnection:
     async def request(self, request: PeerRequest, response_type: type[ResponseT]) -> ResponseT:
         """Send a request and return its response. Raises NoResponseError, or PeerBusyError if retryable."""
         if not self.is_open:
-            raise NoResponseError("the link is closed")
+            raise NoResponseError("the connection is closed")
         future: asyncio.Future[PeerResponse] = asyncio.get_running_loop().create_future()
         request_id = self.session.send_request(request, self._env.monotonic_ms())
         self._pending_responses[request_id] = future
@@ -175,7 +175,7 @@ class PeerConnection:
         finally:
             self._pending_responses.pop(request_id, None)
         if not isinstance(response, response_type):  # already checked by the session
-            raise NoResponseError("an answer of another kind came")
+            raise NoResponseError("unexpected response type")
         return response
 
     async def request_with_retry(self, request: PeerRequest, response_type: type[ResponseT]) -> ResponseT:
@@ -186,7 +186,7 @@ class PeerConnection:
                 return await self.request(request, response_type)
             except PeerBusyError as error:
                 log.debug("%r: %s", self, error)
-        raise NoResponseError("the peer is busy all the time")
+        raise NoResponseError("the peer is still busy after several attempts")
 
     def close(self, reason: RejectionReason | None = None, detail: str = "") -> None:
         """Close the session; `run` returns shortly afterwards."""
@@ -210,14 +210,14 @@ class PeerConnection:
                 if self.unsent_bytes > MAX_UNSENT_BYTES:
                     # A peer can cause this by sending many small messages, such as pings, without reading the replies.
                     await self._handle_events(
-                        self.session.close(RejectionReason.TOO_MANY, "too much waits to be taken")
+                        self.session.close(RejectionReason.TOO_MANY, "send buffer limit exceeded")
                     )
                 self.wake()
                 if self.session.state is SessionState.CLOSED:
                     break
                 await self._pace(self)  # delay reading from a peer that sends too much
         except (ConnectionError, aiohttp.ClientError, TimeoutError) as error:
-            log.debug("%r broke: %s", self, error)
+            log.debug("%r failed: %s", self, error)
         finally:
             timer.cancel()
             try:
@@ -243,7 +243,7 @@ class PeerConnection:
                     if busy_error is not None:
                         self.busy_until_ms = max(self.busy_until_ms, self._env.monotonic_ms() + event.retry_ms)
                     if future is not None and not future.done():
-                        future.set_exception(busy_error or NoResponseError("the peer did not answer"))
+                        future.set_exception(busy_error or NoResponseError("the peer did not respond"))
                 case _:
                     await self._on_event(self, event)
 
@@ -269,7 +269,7 @@ class PeerConnection:
                     self._wake.set()
                 await self._wake.wait()
         except (ConnectionError, aiohttp.ClientError, TimeoutError) as error:
-            log.debug("%r takes nothing any more: %s", self, error)
+            log.debug("Cannot send to %r: %s", self, error)
         finally:
             self._drained.set()
             await self._socket.close()

@@ -213,7 +213,7 @@ class PeerDialer:
                 self._record_failure(address)
                 return
             except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
-                log.debug("nobody answers at %s: %s", url, error)
+                log.debug("Cannot connect to %s: %s", url, error)
                 self._record_failure(address)
                 return
             started_ms = self._context.env.monotonic_ms()
@@ -226,7 +226,7 @@ class PeerDialer:
     # Failure tracking
 
     def _block_address(self, address: PeerAddressRow, error: AddressNotAllowedError) -> None:
-        log.debug("%s, from %s, is not called: %s", address.url, address.source, error)
+        log.debug("Not dialing %s (source: %s): %s", address.url, address.source, error)
         self.rejections[f"{address.source}: {error}"] += 1
         self._blocked[address.url, parse_address_source(address.source)] = (
             self._context.env.monotonic_ms() + BLOCKED_TTL_MS

@@ -55,10 +55,10 @@ class DuplicateNodeDetector:
                 # Simultaneous dial: keep the connection opened by the lower member ID.
                 has_lower_id = self._host.context.member_id < (connection.peer or b"")
                 loser = connection if (connection.url is not None) != has_lower_id else other
-                loser.close(None, "there is a link already")
+                loser.close(None, "already connected")
                 return loser is not connection
             if await self.is_alive(other):
-                log.warning("two live nodes speak for member %s", (connection.peer or b"").hex())
+                log.warning("Member %s has two live nodes", (connection.peer or b"").hex())
                 for recipient, duplicate in ((connection, other), (other, connection)):
                     recipient.send(
                         DuplicateNodeMessage(
@@ -66,7 +66,7 @@ class DuplicateNodeDetector:
                         )
                     )
                 return True
-            other.close(RejectionReason.TIMED_OUT, "another run of this node has come")
+            other.close(RejectionReason.TIMED_OUT, "replaced by a newer instance of this node")
         return True
 
     async def is_alive(self, connection: PeerConnection) -> bool:
@@ -97,12 +97,12 @@ class DuplicateNodeDetector:
                 report.proof, context.require_membership().coop_id, context.keys.identity
             )
         except ProtocolError as error:
-            log.info("%r says that this node has a twin, and does not show it: %s", connection, error)
+            log.info("%r reported a duplicate of this node without valid proof: %s", connection, error)
             return
         # Ignore our own earlier instances, whose signatures anyone may have saved. Count each duplicate only once, or a
         # late or replayed proof would undo every takeover.
         if instance not in await self._host.read(_load_known_instances):
-            await self._host.halt_publishing("another node of this member is connected to the others", instance)
+            await self._host.halt_publishing("another node of this member is connected to the network", instance)
 
 
 def _load_known_instances(tx: Transaction) -> set[bytes]:

@@ -102,7 +102,7 @@ class ImageFetcher:
             async with asyncio.timeout(FETCH_TIMEOUT_S):
                 data = await fetch()
         except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
-            log.debug("the picture %s did not come: %s", name, error)
+            log.debug("Cannot fetch image %s: %s", name, error)
         finally:
             self._semaphore.release()
         if data is None:

@@ -94,7 +94,7 @@ async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
                     context.write(context.import_genesis, bundle, coop_id)
                 await fetch_blocks(context, client, url, _make_block_importer(context))
             except (aiohttp.ClientError, OSError, TimeoutError, NodeError, ProtocolError) as error:
-                log.info("the minute book is not to be had at %s: %s", url, error)
+                log.info("Cannot fetch the chain from %s: %s", url, error)
             if context.is_member:
                 return True
     return context.membership is not None
@@ -115,10 +115,10 @@ def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
     try:
         parsed_invitation = invitation.parse_invitation(text)
     except ProtocolError as rejection:
-        raise NodeError(f"This is not a whole invitation: {rejection.detail}.") from rejection
+        raise NodeError(f"The invitation is invalid or incomplete: {rejection.detail}.") from rejection
     membership = context.membership
     if membership is not None and (context.is_member or membership.coop_id != parsed_invitation.coop_id):
-        raise NodeError(f"This node belongs to the co-op '{membership.roster.name}' already.")
+        raise NodeError(f"This node already belongs to the co-op '{membership.roster.name}'.")
     return parsed_invitation
 
 
@@ -133,8 +133,10 @@ async def _try_endpoints(
                 return await action(client, url)
             except (aiohttp.ClientError, OSError, TimeoutError, ProtocolError) as error:
                 errors.append(f"{url}: {error or type(error).__name__}")
-    details = "; ".join(errors) or "the invitation names no address"
-    raise NodeError(f"No member's node could be reached to join ({details}). Ask for a new invitation or try later.")
+    details = "; ".join(errors) or "the invitation contains no address"
+    raise NodeError(
+        f"Could not reach any member's node to join ({details}). Ask for a new invitation or try again later."
+    )
 
 
 async def _fetch_chain_from(
@@ -161,7 +163,7 @@ def parse_member_names(body: bytes) -> dict[bytes, str]:
     try:
         return {bytes.fromhex(entry["member"]): str(entry["name"]) for entry in json.loads(body)["members"]}
     except (ValueError, KeyError, TypeError, RecursionError) as error:
-        raise ProtocolError(RejectionReason.MALFORMED, "the node does not say what the members are called") from error
+        raise ProtocolError(RejectionReason.MALFORMED, "the node returned an invalid member list") from error
 
 
 def _save_invitation(tx: Transaction, parsed_invitation: InvitationCode) -> None:
@@ -247,7 +249,7 @@ async def poll_for_admission(host: JoinHost, client: aiohttp.ClientSession) -> N
                 if application is not None and not context.is_member:
                     await _submit_application(client, url, parsed_invitation, application)
             except (aiohttp.ClientError, OSError, TimeoutError, NodeError, ProtocolError) as error:
-                log.info("waiting to be admitted: %s", error)
+                log.info("Waiting for admission: %s", error)
         delay_s = min(1.5 * delay_s, 10.0)
 
 
@@ -263,7 +265,7 @@ async def _get(client: aiohttp.ClientSession, url: str) -> bytes:
         async for chunk in response.content.iter_any():  # a single read returns only the bytes received so far
             data += chunk
             if len(data) > 4 * MAX_MESSAGE_BYTES:
-                raise NodeError(f"{url} sends more than a node may.")
+                raise NodeError(f"The response from {url} is too large.")
         return bytes(data)
 
 
@@ -273,7 +275,7 @@ async def _submit_application(
     body = encode([parsed_invitation.statement.signed.to_bytes(), application])
     async with client.post(f"{url}/coop/v1/applications", data=body, allow_redirects=False) as response:
         if response.status >= 400:
-            raise NodeError(f"The application was refused: {await _read_problem_detail(response)}")
+            raise NodeError(f"The application was rejected: {await _read_problem_detail(response)}")
 
 
 async def _read_problem_detail(response: aiohttp.ClientResponse) -> str:

@@ -55,7 +55,7 @@ class MdnsDiscovery:
             await self._zeroconf.async_register_service(info, allow_name_change=True)
             self._browser = AsyncServiceBrowser(self._zeroconf.zeroconf, SERVICE_TYPE, handlers=[self._on_change])
         except Exception as error:  # the network stack can fail in many platform-specific ways
-            log.info("no discovery on the local network: %s", error)
+            log.info("mDNS discovery is unavailable: %s", error)
             await self.stop()
             return False
         return True

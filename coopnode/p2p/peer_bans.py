@@ -83,7 +83,9 @@ class PeerBanList:
                 continue
             proving_reasons = misbehavior.IDENTITY_FAULTS if kind is ItemKind.IDENTITY else misbehavior.ENCODING_FAULTS
             if result.reason in proving_reasons:
-                self.ban_peer(connection, f"it sent {_KIND_LABELS[kind]} that no honest node sends: {result.detail}")
+                self.ban_peer(
+                    connection, f"it sent {_KIND_LABELS[kind]} that no honest node would send: {result.detail}"
+                )
                 return
             if result.reason is RejectionReason.BAD_SIGNATURE and connection not in self._investigating:
                 self._investigating.add(connection)  # one investigation at a time; other items are still rejected
@@ -105,7 +107,7 @@ class PeerBanList:
         self._bans[connection.peer] = PeerBan(now_ms + duration_ms, duration_ms, detail)
         while len(self._bans) > MAX_BANNED_PEERS:
             del self._bans[next(iter(self._bans))]
-        log.warning("%s is not linked to for %d minutes: %s", connection.peer.hex(), duration_ms // 60_000, detail)
+        log.warning("Banning %s for %d minutes: %s", connection.peer.hex(), duration_ms // 60_000, detail)
 
     def get_active_bans(self) -> dict[bytes, PeerBan]:
         """Return the current bans by member ID."""
@@ -118,7 +120,7 @@ class PeerBanList:
     def require_not_banned(self, member_id: bytes) -> None:
         """Raise ProtocolError (forged) if the member is banned."""
         if member_id in self.get_active_bans():
-            raise ProtocolError(RejectionReason.FORGED, "this node has sent forged items not long ago; try again later")
+            raise ProtocolError(RejectionReason.FORGED, "temporarily banned for sending forged items; try again later")
 
     async def stop(self) -> None:
         """Cancel running investigations."""
@@ -142,7 +144,7 @@ class PeerBanList:
             if verdict is PeerVerdict.PROVED:
                 self.ban_peer(connection, f"it sent {_KIND_LABELS[kind]} with a forged signature")
         except NoResponseError:
-            connection.close(RejectionReason.TIMED_OUT, "the peer did not say by which key an item is signed")
+            connection.close(RejectionReason.TIMED_OUT, "the peer did not provide the signing key of an item")
         except ProtocolError as error:
             connection.close(error.reason, error.detail)
         finally:

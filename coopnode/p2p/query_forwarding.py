@@ -181,7 +181,7 @@ class QueryForwarder:
                 async with asyncio.timeout(REQUEST_TIMEOUT_S):
                     return (await self._fetch(address, path, invitation_urls))[0]
             except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
-                log.debug("nothing came from %s: %s", address.url, error)
+                log.debug("Request to %s failed: %s", address.url, error)
         return None
 
     # Requests
@@ -200,7 +200,7 @@ class QueryForwarder:
                     try:
                         result = await self._query_target(target, path, verify, invitation_urls)
                     except UnusableResponseError as error:
-                        log.debug("%s could not answer: %s", target.member_id.hex()[:8], error)
+                        log.debug("No usable response from %s: %s", target.member_id.hex()[:8], error)
                         self.counts["no_use"] += 1
                         self._failed_ms[target.member_id] = self._host.context.env.monotonic_ms()
                         continue
@@ -271,7 +271,7 @@ class QueryForwarder:
                 async with asyncio.timeout(REQUEST_TIMEOUT_S):
                     data, cursor = await self._fetch(address, path, invitation_urls)
             except (AddressNotAllowedError, aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
-                log.debug("nothing came from %s: %s", address.url, error)
+                log.debug("Request to %s failed: %s", address.url, error)
                 continue
             try:
                 result = await self._host.read(verify, self._host.context, target.member_id, data)
@@ -281,7 +281,7 @@ class QueryForwarder:
             if result.rejections:
                 await self._host.write(_record_rejections, result.rejections, self._host.context.env.now_ms())
             return replace(result, cursor=cursor)
-        raise UnusableResponseError("none of its addresses answered")
+        raise UnusableResponseError("none of its addresses responded")
 
     async def _fetch(self, address: PeerAddressRow, path: str, invitation_urls: Sequence[str]) -> tuple[bytes, str]:
         """Return the response body and the cursor from its next-page link."""
@@ -294,12 +294,12 @@ class QueryForwarder:
             ) as response,
         ):
             if response.status != 200 or "Content-Encoding" in response.headers:
-                raise ValueError(f"it answers with status {response.status}")
+                raise ValueError(f"unexpected response with status {response.status}")
             data = bytearray()
             async for chunk in response.content.iter_any():
                 data += chunk
                 if len(data) > MAX_PROVED_BYTES:
-                    raise ValueError("it sends more than was asked for")
+                    raise ValueError("the response is too large")
             return bytes(data), _parse_next_cursor(response)
 
 
@@ -339,9 +339,7 @@ def verify_search_response(
             sku = row.key.decode()
             stock = stocks.get((row.head.head_id, records.make_stock_key(sku)))
             if stock is None:
-                raise ProtocolError(
-                    RejectionReason.PROOF_MISMATCH, "a listing came without what its author says of its stock"
-                )
+                raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a listing is missing its stock proof")
             listings.append(verifier.verify(sku, row, stock))
         except UnicodeDecodeError:
             continue  # the author's error: an invalid record is treated as absent
@@ -362,7 +360,7 @@ def verify_listing_response(
     listing = rows.get((member_id, LISTING, records.make_listing_key(sku)))
     stock = rows.get((member_id, STOCK, records.make_stock_key(sku)))
     if listing is None or stock is None or listing.head.head_id != stock.head.head_id:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the answer is not about the record that was asked for")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the response does not contain the requested record")
     return ForwardedResult(responder_id, 1, (_RowVerifier(tx, context).verify(sku, listing, stock),))
 
 
@@ -396,13 +394,15 @@ class _RowVerifier:
         if identity is None or not membership.roster.can_sell(head.stream.member_id):
             raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of a record is not on the roster")
         if head.stream.number != STREAM_PUBLIC:
-            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a record is not from a public catalogue")
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a record is not from a public catalog")
         catalog_head.verify_head(head, membership.coop_id, identity)
         catalog_head.check_not_future(head, self._context.env.now_ms())
         stored = self._tx.gossip_items.get_by_slot(ItemKind.HEAD, get_head_slot(head))
         local_head = None if stored is None else catalog_head.decode_head(stored)
         if local_head is not None and local_head.version == head.version and local_head.head_id != head.head_id:
-            raise ProtocolError(RejectionReason.EQUIVOCATION, "the author has signed another head of this version")
+            raise ProtocolError(
+                RejectionReason.EQUIVOCATION, "the author signed a different head with the same version"
+            )
         return local_head is not None and head.version < local_head.version
 
 

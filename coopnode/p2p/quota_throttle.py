@@ -365,7 +365,7 @@ class QuotaThrottle:
             except StorageError:
                 raise
             except Exception:
-                log.exception("a head that had waited could not be judged")
+                log.exception("Failed to ingest a delayed head")
                 continue
             if result.status in (IngestStatus.ACCEPTED, IngestStatus.KNOWN):
                 return

@@ -27,7 +27,7 @@ class QueueFullError(Exception):
     """The request queue is full; retry after *retry_ms*."""
 
     def __init__(self, retry_ms: int) -> None:
-        super().__init__(f"too much is asked at once; room may be in {retry_ms} ms")
+        super().__init__(f"too many requests; retry in {retry_ms} ms")
         self.retry_ms = retry_ms
 
 

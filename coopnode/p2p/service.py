@@ -186,7 +186,7 @@ class GossipService:
         try:
             await self._catch_up(connection)
         except (NoResponseError, InternalError) as error:
-            log.debug("%r could not be heard out: %s", connection, error)
+            log.debug("Catch-up with %r failed: %s", connection, error)
             return False
         if connection.is_open and connection.peer is not None:
             await self._host.record_peer_synced(connection.peer)
@@ -257,7 +257,7 @@ class GossipService:
         connection.opened_ms = self._context.env.now_ms()
         if connection.peer == self._context.member_id:
             await self._host.halt_publishing(
-                "another node of this member answered a call of this one", connection.instance
+                "another node of this member answered a connection from this one", connection.instance
             )
             return
         if connection.url is not None:
@@ -267,7 +267,7 @@ class GossipService:
             async with asyncio.timeout(ADMISSION_TIMEOUT_S):
                 await connection.admitted.wait()
         except TimeoutError:
-            connection.close(RejectionReason.TIMED_OUT, "the peer did not say where it stands")
+            connection.close(RejectionReason.TIMED_OUT, "the peer did not send its status")
 
     async def _on_message(self, connection: PeerConnection, message: messages.WireMessage) -> None:
         match message:
@@ -286,7 +286,7 @@ class GossipService:
             case DuplicateNodeMessage():
                 await self.duplicate_detector.handle_report(connection, message)
             case _:
-                log.debug("%r: nothing to do for %s", connection, type(message).__name__)
+                log.debug("%r: ignoring %s", connection, type(message).__name__)
 
     async def _on_status(self, connection: PeerConnection, status: StatusMessage) -> None:
         """Handle a peer's status: catch up with its chain, check its membership, then sync items."""
@@ -299,16 +299,16 @@ class GossipService:
                 return  # not the initial status, only the announcement of a block
             if not self._context.require_membership().roster.is_member(connection.peer):
                 if self._context.require_membership().roster.slot < status.slot:
-                    connection.close(None, "the minute book could not be followed")
+                    connection.close(None, "could not catch up with the chain")
                 else:
-                    connection.close(RejectionReason.NOT_MEMBER, "this member is not on the roster here")
+                    connection.close(RejectionReason.NOT_MEMBER, "this member is not on the local roster")
                 return
             if not await self.duplicate_detector.resolve_duplicates(
                 connection, [other for other in self.connections if other in self.broadcaster]
             ):
                 return
             if connection.url is None and not self._has_capacity():
-                connection.close(None, "this node has links enough; call another member")
+                connection.close(None, "connection limit reached; try another member")
                 return
             if connection.is_visit:
                 connection.send(PruneMessage())
@@ -323,7 +323,7 @@ class GossipService:
             if connection.is_visit:
                 await self._finish_visit(connection)
         except NoResponseError:
-            log.debug("%r ended while it was opening", connection)
+            log.debug("%r closed during setup", connection)
         except ProtocolError as rejection:
             connection.close(rejection.reason, rejection.detail)
 
@@ -339,7 +339,7 @@ class GossipService:
         while connection.is_open and idle_s < VISIT_IDLE_TIMEOUT_S:
             await asyncio.sleep(VISIT_IDLE_TIMEOUT_S - idle_s)
             idle_s = 0.0 if self._pending_requests[connection] else connection.get_idle_seconds()
-        connection.close(None, "it was a visit")
+        connection.close(None, "visit complete")
 
     async def _fetch_blocks(self, connection: PeerConnection) -> None:
         while True:
@@ -371,7 +371,7 @@ class GossipService:
     def _start_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
         """Serve a request in its own task. Disconnects a peer that exceeds the in-flight limit."""
         if self._pending_requests[connection] >= 2 * MAX_REQUESTS_IN_FLIGHT:
-            connection.close(RejectionReason.TOO_MANY, "more questions are under way than allowed")
+            connection.close(RejectionReason.TOO_MANY, "too many requests in flight")
             return
         self._pending_requests[connection] += 1
         connection.last_request_ms = self._context.env.monotonic_ms()
@@ -383,7 +383,7 @@ class GossipService:
             async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
                 await self._send_response(connection, request)
         except TimeoutError:
-            log.debug("%r: a question was forgotten", connection)
+            log.debug("%r: request timed out", connection)
         finally:
             if connection in self._pending_requests:
                 self._pending_requests[connection] -= 1
@@ -448,7 +448,7 @@ class GossipService:
         try:
             await self._fetch_blocks(connection)
         except (NoResponseError, ProtocolError) as error:
-            log.debug("%r could not tell who an author is: %s", connection, error)
+            log.debug("Cannot fetch blocks from %r to resolve an unknown author: %s", connection, error)
 
     def _check_identity(self, peer_identity: MemberIdentity) -> None:
         """Reject a peer that presents a superseded, possibly stolen, key."""
@@ -462,7 +462,7 @@ class GossipService:
             ).current.key
             != peer_identity.current.key
         ):
-            raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the key of this session is not the member's latest one")
+            raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the session key is not the member's latest key")
 
     def _spawn(self, coroutine: Coroutine[Any, Any, Any], name: str) -> None:
         if self._is_stopped:  # connections emit buffered events until they close, when the database may be closed
@@ -478,6 +478,6 @@ async def _run_logging_errors(coroutine: Coroutine[Any, Any, Any]) -> None:
     try:
         await coroutine
     except (NoResponseError, InternalError, StorageUnavailableError) as error:
-        log.debug("a link ended meanwhile: %s", error)
+        log.debug("Connection task aborted: %s", error)
     except Exception:
-        log.exception("a task of a link failed")
+        log.exception("Connection task failed")

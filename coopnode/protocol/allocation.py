@@ -20,7 +20,7 @@ MAX_SHAPLEY_PARTIES = 10
 def allocate_by_weight(total: int, weights: Sequence[int]) -> list[int]:
     """Split *total* in proportion to non-negative *weights*, or equally if all are 0."""
     if not weights or min(weights) < 0:
-        raise InternalError("an amount is split among some, by weights that are not negative")
+        raise InternalError("weights must be non-empty and non-negative")
     total_weight = sum(weights)
     return (
         _round_shares([total * weight for weight in weights], total_weight)
@@ -37,7 +37,9 @@ def allocate_by_shapley(costs: Sequence[int]) -> list[int]:
     """
     count = len(costs).bit_length() - 1
     if len(costs) != 1 << count or not 1 <= count <= MAX_SHAPLEY_PARTIES or costs[0]:
-        raise InternalError(f"there must be one cost for each group of 1 to {MAX_SHAPLEY_PARTIES}, and none for nobody")
+        raise InternalError(
+            f"expected one cost per coalition of 1 to {MAX_SHAPLEY_PARTIES} parties, and 0 for the empty one"
+        )
     permutations = [factorial(size) * factorial(count - size - 1) for size in range(count)]
     shares = [0] * count
     for coalition, cost in enumerate(costs):

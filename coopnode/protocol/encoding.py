@@ -40,11 +40,11 @@ def decode(data: bytes, max_bytes: int, *, max_depth: int = MAX_DEPTH) -> Value:
     Raises ProtocolError (too_large, truncated, trailing, malformed, too_deep, forbidden_type, not_canonical).
     """
     if len(data) > max_bytes:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"{len(data)} bytes where at most {max_bytes} are allowed")
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"got {len(data)} bytes, but the limit is {max_bytes}")
     value = unpack(data)
     check_types(value, max_depth)
     if not is_shortest_encoding(value, data):
-        raise ProtocolError(RejectionReason.NOT_CANONICAL, "the bytes are not the shortest encoding of their value")
+        raise ProtocolError(RejectionReason.NOT_CANONICAL, "the value does not use its shortest encoding")
     return value
 
 
@@ -66,20 +66,20 @@ def unpack(data: bytes) -> Value:
             data, raw=False, strict_map_key=False, use_list=True, ext_hook=_reject_extension, timestamp=1, **hooks
         )
     except msgpack.ExtraData as error:
-        raise ProtocolError(RejectionReason.TRAILING, "bytes follow the end of the value") from error
+        raise ProtocolError(RejectionReason.TRAILING, "unexpected bytes after the value") from error
     except msgpack.StackError as error:
         raise ProtocolError(RejectionReason.TOO_DEEP, "values are nested too deeply") from error
     except msgpack.FormatError as error:
-        raise ProtocolError(RejectionReason.MALFORMED, "the bytes are not MessagePack") from error
+        raise ProtocolError(RejectionReason.MALFORMED, "the data is not valid MessagePack") from error
     except UnicodeDecodeError as error:
-        raise ProtocolError(RejectionReason.MALFORMED, "a text is not UTF-8") from error
+        raise ProtocolError(RejectionReason.MALFORMED, "a string is not valid UTF-8") from error
     except TypeError as error:  # An array or map was used as a map key.
-        raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "a map key is not a text") from error
+        raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "a map key is not a string") from error
     except ValueError as error:
         if "incomplete" in str(error) or "exceeds" in str(error):
             # "exceeds" means that a length field is larger than the remaining data.
-            raise ProtocolError(RejectionReason.TRUNCATED, "the bytes end in the middle of a value") from error
-        raise ProtocolError(RejectionReason.MALFORMED, f"the bytes are not MessagePack: {error}") from error
+            raise ProtocolError(RejectionReason.TRUNCATED, "the data ends in the middle of a value") from error
+        raise ProtocolError(RejectionReason.MALFORMED, f"the data is not valid MessagePack: {error}") from error
 
 
 def _make_container_limit_hooks() -> dict[str, Callable[[Value], Value]]:
@@ -90,14 +90,16 @@ def _make_container_limit_hooks() -> dict[str, Callable[[Value], Value]]:
         nonlocal remaining
         remaining -= 1
         if remaining < 0:
-            raise ProtocolError(RejectionReason.TOO_LARGE, f"a value has at most {MAX_CONTAINERS} lists and maps")
+            raise ProtocolError(
+                RejectionReason.TOO_LARGE, f"a value may contain at most {MAX_CONTAINERS} lists and maps"
+            )
         return value
 
     return {"list_hook": count, "object_hook": count}
 
 
 def _reject_extension(_code: int, _data: bytes) -> Value:
-    raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "extensions have no place in signed data")
+    raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "extension types are not allowed in signed data")
 
 
 def check_types(value: Value, max_depth: int = MAX_DEPTH) -> None:
@@ -106,9 +108,9 @@ def check_types(value: Value, max_depth: int = MAX_DEPTH) -> None:
     if value_type in _SCALARS:
         return
     if value_type is not list and value_type is not dict:
-        raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, f"{value_type.__name__} has no place in signed data")
+        raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, f"{value_type.__name__} is not allowed in signed data")
     if max_depth == 0:
-        raise ProtocolError(RejectionReason.TOO_DEEP, f"values are nested more than {MAX_DEPTH} deep")
+        raise ProtocolError(RejectionReason.TOO_DEEP, f"values are nested more than {MAX_DEPTH} levels deep")
     if value_type is list:
         for item in value:
             if type(item) not in _SCALARS:
@@ -117,10 +119,10 @@ def check_types(value: Value, max_depth: int = MAX_DEPTH) -> None:
     previous = None
     for key, item in value.items():
         if type(key) is not str:
-            raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "a map key is not a text")
+            raise ProtocolError(RejectionReason.FORBIDDEN_TYPE, "a map key is not a string")
         # Code point order equals UTF-8 byte order.
         if previous is not None and key <= previous:
-            raise ProtocolError(RejectionReason.NOT_CANONICAL, "the keys of a map are not in order")
+            raise ProtocolError(RejectionReason.NOT_CANONICAL, "map keys are not sorted")
         previous = key
         if type(item) not in _SCALARS:
             check_types(item, max_depth - 1)
@@ -142,11 +144,11 @@ def inflate(packed: bytes, max_bytes: int) -> bytes:
     except zlib.error as error:
         raise ProtocolError(RejectionReason.MALFORMED, "the body is not a zlib stream") from error
     if len(raw) > max_bytes:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"the body unpacks to more than {max_bytes} bytes")
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"the body decompresses to more than {max_bytes} bytes")
     if not inflater.eof:
-        raise ProtocolError(RejectionReason.TRUNCATED, "the zlib stream ends early")
+        raise ProtocolError(RejectionReason.TRUNCATED, "the zlib stream is truncated")
     if inflater.unused_data:
-        raise ProtocolError(RejectionReason.TRAILING, "bytes follow the end of the zlib stream")
+        raise ProtocolError(RejectionReason.TRAILING, "unexpected bytes after the zlib stream")
     return raw
 
 
@@ -164,4 +166,4 @@ def _sort_maps(value: Value) -> Value:
         return {key: _sort_maps(value[key]) for key in sorted(value)}
     if value_type in (list, tuple):
         return [_sort_maps(item) for item in value]
-    raise InternalError(f"cannot encode: {value_type.__name__} has no encoding")
+    raise InternalError(f"cannot encode: unsupported type {value_type.__name__}")

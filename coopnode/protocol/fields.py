@@ -40,7 +40,7 @@ def validate_unit_code(value: Any, name: str) -> None:
 def validate_gtin(value: Any, name: str) -> None:
     """Validate a GTIN (barcode number)."""
     if type(value) is not str or not is_valid_gtin(value):
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must be a GTIN with a right check digit")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must be a GTIN with a valid check digit")
 
 
 def validate_url(value: Any, name: str) -> None:

@@ -58,7 +58,7 @@ def packed_array(length: int, max_count: int) -> FieldValidator:
     def check(value: Any, name: str) -> None:
         blob(0, max_count * length)(value, name)
         if len(value) % length:
-            raise _shape_error(name, f"whole pieces of {length} bytes")
+            raise _shape_error(name, f"a multiple of {length} bytes long")
 
     return check
 
@@ -87,7 +87,7 @@ def text(low: int, high: int, *, multiline: bool = False) -> FieldValidator:
                 RejectionReason.OUT_OF_RANGE, f"'{name}' must be {low} to {high} bytes long, not {size}"
             )
         if not value.isprintable() and any(is_control(char) and char not in allowed for char in value):
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' holds a control character")
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' contains a control character")
 
     return check
 
@@ -97,7 +97,7 @@ def utf8_length(value: str, name: str) -> int:
     try:
         return len(value.encode())
     except UnicodeEncodeError as error:
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' is not text that UTF-8 can hold") from error
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' cannot be encoded as UTF-8") from error
 
 
 def is_control(char: str) -> bool:
@@ -169,7 +169,7 @@ def check_version(value: Any, description: str) -> None:
     Call this before validating other fields, which may differ in later versions.
     """
     if type(value) is dict and type(value.get("v")) is int and value["v"] != 1:
-        raise ProtocolError(RejectionReason.WRONG_VERSION, f"{description} of version {value['v']} is not known here")
+        raise ProtocolError(RejectionReason.WRONG_VERSION, f"{description} has unsupported version {value['v']}")
 
 
 def check_fields(
@@ -184,7 +184,7 @@ def check_fields(
     Unknown fields are rejected unless `allow_extra` is set for forward compatibility.
     """
     if type(value) is not dict:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "a map was expected")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "expected a map")
     for name in required:
         if name not in value:
             raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' is missing")
@@ -194,14 +194,14 @@ def check_fields(
             check(item, name)
         elif not allow_extra:
             raise ProtocolError(
-                RejectionReason.WRONG_SHAPE, f"{name[:40]!a} is not a field here"
+                RejectionReason.WRONG_SHAPE, f"unknown field {name[:40]!a}"
             )  # The name is untrusted input.
 
 
 def check_row(value: Any, checks: tuple[tuple[str, FieldValidator], ...]) -> list[Any]:
     """Validate a list with exactly one element per validator, and return it."""
     if type(value) is not list or len(value) != len(checks):
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"a list of {len(checks)} items was expected")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"expected a list of {len(checks)} items")
     for item, (name, check) in zip(value, checks, strict=True):
         check(item, name)
     return value

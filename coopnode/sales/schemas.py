@@ -16,13 +16,14 @@ from coopnode.shopping.schemas import LatLonText
 
 Sku = Annotated[str, Meta(min_length=1, max_length=64)]
 OrderQuantity = Annotated[int, Meta(ge=1, le=100_000)]
-CountryCode = Annotated[str, Meta(pattern="^([A-Z]{2})?$", description="Two letters, ISO 3166-1.")]
-OrderId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Names an order.")]
+CountryCode = Annotated[str, Meta(pattern="^([A-Z]{2})?$", description="ISO 3166-1 alpha-2 country code.")]
+OrderId = Annotated[str, Meta(pattern="^[0-9a-f]{32}$", description="Order ID.")]
 ShippingMethodName = Annotated[
-    str, Meta(max_length=120, description="The name of a way of delivery; empty: the cheapest.")
+    str, Meta(max_length=120, description="Shipping method name; empty selects the cheapest.")
 ]
 ShippingKindName = Annotated[
-    Literal["send", "fetch", "hub"], describe_field("Sent, fetched by the buyer, or brought by another member.")
+    Literal["send", "fetch", "hub"],
+    describe_field("send: shipped. fetch: picked up by the buyer. hub: delivered by another member."),
 ]
 
 
@@ -43,12 +44,12 @@ class CartEstimateRequest(ApiRequest, frozen=True, kw_only=True):
     """Cart contents and destination."""
 
     items: Annotated[tuple[CartItemInput, ...], Meta(min_length=1, max_length=100)]
-    ways: Annotated[dict[MemberId, ShippingMethodName], describe_field("The chosen way of delivery, by member.")] = (
-        field(default_factory=dict)
+    ways: Annotated[dict[MemberId, ShippingMethodName], describe_field("Selected shipping method by seller.")] = field(
+        default_factory=dict
     )
     near: LatLonText = ""
     country: CountryCode = ""
-    together: Annotated[bool, describe_field("Whether the tour that saves most is chosen.")] = False
+    together: Annotated[bool, describe_field("Whether to use the consolidated delivery that saves the most.")] = False
 
 
 class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
@@ -56,19 +57,20 @@ class CartLineSchema(ApiResponse, frozen=True, kw_only=True):
 
     sku: str
     title: str
-    unit: Annotated[str, describe_field("What is counted, where it is no pack: UN/ECE Recommendation 20.")]
+    unit: Annotated[str, describe_field("Unit of measure for goods not sold by the piece (UN/ECE Recommendation 20).")]
     wanted: int
-    packs: Annotated[int, describe_field("How many can be had of it; 0: none.")]
+    packs: Annotated[int, describe_field("Quantity that can be supplied; 0 if none.")]
     lacks: Annotated[
         str,
         describe_field(
-            "Why it is not as wanted: unknown, no_price, sold_out, fewer, at_least, other_currency. Empty: it is."
+            "Why the line differs from the request: unknown, no_price, sold_out, fewer, at_least, "
+            "other_currency. Empty if it does not."
         ),
     ]
     each: PriceSchema | None
     amount: PriceSchema | None
-    tax_included: Annotated[bool, describe_field("Whether the tax is in these two prices; in a total it always is.")]
-    why: Annotated[tuple[str, ...], describe_field("Why it costs less than one pack alone.")]
+    tax_included: Annotated[bool, describe_field("Whether the line prices include tax. Totals always do.")]
+    why: Annotated[tuple[str, ...], describe_field("Reasons why the unit price is below the list price.")]
 
 
 class CartShippingOptionSchema(ApiResponse, frozen=True, kw_only=True):
@@ -77,9 +79,9 @@ class CartShippingOptionSchema(ApiResponse, frozen=True, kw_only=True):
     name: str
     way: ShippingKindName
     fee: PriceSchema
-    total: Annotated[PriceSchema, describe_field("Goods and delivery.")]
-    days: Annotated[tuple[int, int] | None, describe_field("At the earliest, at the latest.")] = None
-    where: Annotated[str, describe_field("Where they are fetched.")] = ""
+    total: Annotated[PriceSchema, describe_field("Goods plus shipping.")]
+    days: Annotated[tuple[int, int] | None, describe_field("Minimum and maximum delivery time in days.")] = None
+    where: Annotated[str, describe_field("Pickup location.")] = ""
 
 
 class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
@@ -89,15 +91,15 @@ class SellerCartSchema(ApiResponse, frozen=True, kw_only=True):
     member_name: str
     currency: str
     asks_first: Annotated[
-        bool, describe_field("This node does not keep the owner's articles: only a quote will say the price.")
+        bool, describe_field("This node does not replicate the seller's listings, so prices require a quote.")
     ]
     lines: tuple[CartLineSchema, ...]
     delivery: tuple[CartShippingOptionSchema, ...]
-    way: Annotated[int, describe_field("The number of the chosen one in `delivery`.")]
-    sends: Annotated[bool, describe_field("Whether the owner sends goods at all.")]
-    fetched_by: Annotated[MemberId | None, describe_field("With `together`: the member that fetches it.")]
+    way: Annotated[int, describe_field("Index of the selected method in `delivery`.")]
+    sends: Annotated[bool, describe_field("Whether the seller offers shipping.")]
+    fetched_by: Annotated[MemberId | None, describe_field("With `together`: the member that collects the goods.")]
     total: PriceSchema | None
-    tax: Annotated[PriceSchema | None, describe_field("In the total.")]
+    tax: Annotated[PriceSchema | None, describe_field("Tax included in the total.")]
 
 
 class PickupStopSchema(ApiResponse, frozen=True, kw_only=True):
@@ -107,7 +109,7 @@ class PickupStopSchema(ApiResponse, frozen=True, kw_only=True):
     member_name: str
     grams: int
     share: Annotated[
-        PriceSchema, describe_field("Its part of what the tour costs, by the rule that the members have voted.")
+        PriceSchema, describe_field("This stop's share of the route cost, under the rule voted by the members.")
     ]
 
 
@@ -116,9 +118,14 @@ class ConsolidatedDeliverySchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     member_name: str
-    name: Annotated[str, describe_field("What is ordered of that member: 1 of this, by the way of this name.")]
+    name: Annotated[
+        str,
+        describe_field(
+            "To book it, order quantity 1 of this SKU from the member, with the shipping method of the same name."
+        ),
+    ]
     cost: PriceSchema
-    saved: Annotated[PriceSchema, describe_field("Against sending each alone.")]
+    saved: Annotated[PriceSchema, describe_field("Savings compared with separate shipments.")]
     metres: Count
     stops: tuple[PickupStopSchema, ...]
 
@@ -129,15 +136,17 @@ class CartEstimateResponse(ApiResponse, frozen=True, kw_only=True):
     parts: tuple[SellerCartSchema, ...]
     tour: Annotated[
         ConsolidatedDeliverySchema | None,
-        describe_field("What would save most; null: nothing does, or nobody knows where you are."),
+        describe_field(
+            "The consolidated delivery that saves the most; null if none saves money or the location is unknown."
+        ),
     ]
-    totals: Annotated[tuple[PriceSchema, ...], describe_field("All parts together, by currency.")]
+    totals: Annotated[tuple[PriceSchema, ...], describe_field("Grand totals, one per currency.")]
 
 
 class MoneyInput(ApiRequest, frozen=True, kw_only=True):
     """An amount of money."""
 
-    minor: Annotated[int, Meta(ge=0, le=10**15, description="In the smallest unit of the currency, such as cents.")]
+    minor: Annotated[int, Meta(ge=0, le=10**15, description="In minor currency units, such as cents.")]
     currency: Annotated[str, Meta(pattern="^[A-Z]{3}$", description="ISO 4217.")]
 
 
@@ -152,7 +161,7 @@ class StorefrontRefInput(ApiRequest, frozen=True, kw_only=True):
     """A reference to a storefront."""
 
     member: MemberId
-    storefront: Annotated[str, Meta(min_length=1, max_length=96, description="The end of its address.")]
+    storefront: Annotated[str, Meta(min_length=1, max_length=96, description="The storefront's URL slug.")]
 
 
 class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
@@ -163,21 +172,27 @@ class SellerOrderInput(ApiRequest, frozen=True, kw_only=True):
     most: Annotated[
         MoneyInput | None,
         describe_field(
-            "Ordered at once if goods and delivery cost no more and all is there. Null: the buyer sees the quote first."
+            "Price limit: the order is placed automatically if everything is available and the total with "
+            "shipping is within it. Null: the buyer reviews the quote first."
         ),
     ] = None
     way: ShippingMethodName = ""
     fetched_by: Annotated[
         str,
-        Meta(pattern="^([0-9a-f]{40})?$", description="The member that fetches the goods on a tour; `way` is pick-up."),
+        Meta(
+            pattern="^([0-9a-f]{40})?$",
+            description="The member that collects the goods on a pickup route; `way` must be a pickup method.",
+        ),
     ] = ""
     stops: Annotated[
         tuple[PickupStopInput, ...],
-        Meta(max_length=10, description="For the order of a tour itself, from whom goods are fetched. It comes last."),
+        Meta(
+            max_length=10,
+            description="The sellers to collect from, if this order books a pickup route. That order must come last.",
+        ),
     ] = ()
     via: Annotated[
-        StorefrontRefInput | None,
-        describe_field("Where the buyer has found the goods: the owner pays it a commission."),
+        StorefrontRefInput | None, describe_field("The referring storefront, which earns a commission from the seller.")
     ] = None
 
 
@@ -192,9 +207,13 @@ class CustomerInput(ApiRequest, frozen=True, kw_only=True):
     email: Annotated[str, Meta(max_length=200)] = ""
     phone: Annotated[str, Meta(max_length=40)] = ""
     vat_id: Annotated[
-        str, Meta(max_length=20, description="Of a firm: some shops charge firms in other countries no tax.")
+        str,
+        Meta(
+            max_length=20,
+            description="For business customers; some sellers do not charge them tax on cross-border sales.",
+        ),
     ] = ""
-    peppol: Annotated[str, Meta(max_length=60, description="Where it gets invoices: scheme, ':', identifier.")] = ""
+    peppol: Annotated[str, Meta(max_length=60, description="Peppol address for invoices, as scheme:identifier.")] = ""
 
 
 class CheckoutRequest(ApiRequest, frozen=True, kw_only=True):
@@ -208,7 +227,10 @@ class CheckoutRequest(ApiRequest, frozen=True, kw_only=True):
         str,
         Meta(
             pattern="^([A-Za-z0-9_-]{28})?$",
-            description="21 random bytes in base64url. Sent again with the same link, a basket is ordered once.",
+            description=(
+                "Access token and idempotency key: 21 random bytes in base64url. Repeating it does not "
+                "create new orders."
+            ),
         ),
     ] = ""
 
@@ -216,15 +238,15 @@ class CheckoutRequest(ApiRequest, frozen=True, kw_only=True):
 class OrderLineSchema(ApiResponse, frozen=True, kw_only=True):
     """An order line with its fulfillment quantities."""
 
-    line: Annotated[int, describe_field("Its number, for steps that name lines.")]
+    line: Annotated[int, describe_field("Line number, used in order events.")]
     sku: str
     title: str
-    packs: Annotated[int, describe_field("That are paid for as things stand.")]
+    packs: Annotated[int, describe_field("Quantity currently billable.")]
     each: PriceSchema
     amount: PriceSchema
     accepted: int
     called_off: int
-    packed: Annotated[int, describe_field("In parcels.")]
+    packed: Annotated[int, describe_field("Quantity in shipments.")]
     received: int
     returning: int
     taken_back: int
@@ -245,9 +267,11 @@ class QuoteSchema(ApiResponse, frozen=True, kw_only=True):
     id: HexHash
     until_ms: TimestampMs
     held_ms: Annotated[
-        TimestampMs | None, describe_field("So long the goods are kept back for this buyer; null: not at all.")
+        TimestampMs | None, describe_field("When the stock reservation expires; null if nothing is reserved.")
     ]
-    lacks: Annotated[tuple[tuple[str, str], ...], describe_field("(sku, why) of what is not as it was asked for.")]
+    lacks: Annotated[
+        tuple[tuple[str, str], ...], describe_field("(SKU, reason) for items that cannot be supplied as requested.")
+    ]
     delivery: tuple[QuotedShippingSchema, ...]
 
 
@@ -257,7 +281,7 @@ class ShipmentSchema(ApiResponse, frozen=True, kw_only=True):
     number: int
     state: Literal["ready", "sent", "delivered"]
     received: bool
-    lines: Annotated[tuple[tuple[int, int], ...], describe_field("(number of the line, packs)")]
+    lines: Annotated[tuple[tuple[int, int], ...], describe_field("(line number, quantity)")]
     carrier: str = ""
     track: str = ""
     where: str = ""
@@ -271,14 +295,14 @@ class OrderEventSchema(ApiResponse, frozen=True, kw_only=True):
     step: str | None
     sent_ms: TimestampMs
     text: str | None
-    reason: Annotated[str | None, describe_field("Why it has changed nothing.")]
+    reason: Annotated[str | None, describe_field("Why the event was ignored.")]
 
 
 class PendingMessageSchema(ApiResponse, frozen=True, kw_only=True):
     """A message not yet delivered to the seller."""
 
     since_ms: TimestampMs
-    next_ms: Annotated[TimestampMs, describe_field("When it is tried again.")]
+    next_ms: Annotated[TimestampMs, describe_field("Time of the next attempt.")]
     tries: Count
 
 
@@ -289,14 +313,14 @@ class BuyerOrderSchema(ApiResponse, frozen=True, kw_only=True):
     member: MemberId
     member_name: str
     status: Literal["asked", "quoted", "ordered", "accepted", "sent", "received", "completed", "refused", "cancelled"]
-    number: Annotated[str, describe_field("By which the owner knows it; empty until it is accepted.")]
-    waits_for: Annotated[str, describe_field("What the buyer has to do next, as a step.")]
-    may: Annotated[tuple[str, ...], describe_field("What the buyer can say now, as steps.")]
-    agreed: Annotated[PriceSchema | None, describe_field("What the buyer had said yes to, while that still counts.")]
+    number: Annotated[str, describe_field("The seller's order number; empty until the order is accepted.")]
+    waits_for: Annotated[str, describe_field("The event expected next from the buyer.")]
+    may: Annotated[tuple[str, ...], describe_field("The events that the buyer can currently submit.")]
+    agreed: Annotated[PriceSchema | None, describe_field("The buyer's price limit, while it applies.")]
     lines: tuple[OrderLineSchema, ...]
     quote: QuoteSchema | None
-    total: Annotated[PriceSchema | None, describe_field("Null before there is a quote.")]
-    owed: Annotated[PriceSchema | None, describe_field("What is still to be paid; below zero: to be given back.")]
+    total: Annotated[PriceSchema | None, describe_field("Null until there is a quote.")]
+    owed: Annotated[PriceSchema | None, describe_field("Balance due; negative if a refund is due.")]
     parcels: tuple[ShipmentSchema, ...]
     history: tuple[OrderEventSchema, ...]
     outgoing: tuple[PendingMessageSchema, ...]
@@ -306,7 +330,7 @@ class CheckoutResponse(ApiResponse, frozen=True, kw_only=True):
     """The current state of a checkout's orders."""
 
     link: str
-    page: Annotated[str, describe_field("The same for people. Whoever has this address speaks for the buyer.")]
+    page: Annotated[str, describe_field("URL of the order status page. Anyone who has it can act as the buyer.")]
     orders: tuple[BuyerOrderSchema, ...]
 
 
@@ -315,6 +339,6 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
 
     order: OrderId
     step: Literal["order", "cancel", "receive", "return", "dispute", "settle", "pay", "say"]
-    said: Annotated[
-        dict[str, Any], describe_field("The fields of the step, as section 14.2 of the specification names them.")
-    ] = field(default_factory=dict)
+    said: Annotated[dict[str, Any], describe_field("The event's fields, as defined in protocol/spec/orders.md.")] = (
+        field(default_factory=dict)
+    )

@@ -35,18 +35,18 @@ def describe_reasons(product: MatchedProduct) -> list[str]:
     """Return one sentence for each of a product's match reasons."""
     words, names = (", ".join(f"“{word}”" for word in terms) for terms in (product.missing_words, product.synonyms))
     labels = {
-        MatchReason.CHOSEN: _("You have chosen it."),
-        MatchReason.CODE: _("It has the number that you wrote."),
-        MatchReason.GOOD_MATCH: _("It fits what you wrote."),
-        MatchReason.UNCERTAIN: _("It may be something else."),
-        MatchReason.SYNONYM: _("Another name for it: {names}.", names=names),
-        MatchReason.ATTRIBUTE_UNSTATED: _("It does not say whether it is {words}.", words=words),
-        MatchReason.MISSING_WORDS: _("Nothing in it says {words}.", words=words),
-        MatchReason.OTHER_MEASURE: _("It is sold by another measure."),
-        MatchReason.SOLD_OUT: _("It is sold out."),
-        MatchReason.PACK_TOO_LARGE: _("The smallest pack is far more than you want."),
-        MatchReason.SIZE_UNKNOWN: _("Nobody says how much is in it."),
-        MatchReason.EXCLUDED: _("You do not want it."),
+        MatchReason.CHOSEN: _("You chose this product."),
+        MatchReason.CODE: _("Matches the product code you entered."),
+        MatchReason.GOOD_MATCH: _("Matches your item."),
+        MatchReason.UNCERTAIN: _("This may be a different product."),
+        MatchReason.SYNONYM: _("Also known as {names}.", names=names),
+        MatchReason.ATTRIBUTE_UNSTATED: _("The description does not say whether it is {words}.", words=words),
+        MatchReason.MISSING_WORDS: _("The description does not mention {words}.", words=words),
+        MatchReason.OTHER_MEASURE: _("Sold in a different unit."),
+        MatchReason.SOLD_OUT: _("Sold out."),
+        MatchReason.PACK_TOO_LARGE: _("The smallest pack is much larger than you need."),
+        MatchReason.SIZE_UNKNOWN: _("Pack size not specified."),
+        MatchReason.EXCLUDED: _("You excluded this product."),
     }
     return [labels[reason] for reason in product.reasons]
 
@@ -97,14 +97,12 @@ def format_item_quantity(item: TripItem) -> str:
 def describe_unfulfilled(item: UnfulfilledItem) -> str:
     """Explain why a plan does not cover an item."""
     if item.is_partial:
-        return _("Only some of it can be had on this trip.")
+        return _("Only part of this item is available on this trip.")
     labels = {
-        ShortfallReason.NO_OFFER: _("Nobody has it now, or says what it costs."),
-        ShortfallReason.SOLD_OUT: _("There is not enough of it."),
-        ShortfallReason.OUT_OF_REACH: _(
-            "It is out of reach: think of opening hours, and of the limits that you have set."
-        ),
-        ShortfallReason.TOO_EXPENSIVE: _("Getting it would cost more than it is worth."),
+        ShortfallReason.NO_OFFER: _("Currently unavailable, or no price is listed."),
+        ShortfallReason.SOLD_OUT: _("Not enough in stock."),
+        ShortfallReason.OUT_OF_REACH: _("Not reachable within the opening hours and the limits you set."),
+        ShortfallReason.TOO_EXPENSIVE: _("Getting this item would cost more than it is worth."),
     }
     return labels[item.reason]
 
@@ -112,31 +110,29 @@ def describe_unfulfilled(item: UnfulfilledItem) -> str:
 def describe_optimality(report: OptimalityReport, gap_text: str) -> str:
     """Describe how close to optimal a plan is. *gap_text* is the formatted maximum saving."""
     if report.status is OptimalityStatus.NO_SOLVER:
-        return _(
-            "Nothing better was found in this time. Only a solver could prove that nothing is; this node has none."
-        )
+        return _("No better plan was found in the time available. This site cannot check whether one exists.")
     if report.status is OptimalityStatus.UNKNOWN:
-        return _("Nothing better was found, and the time was too short to prove that nothing is.")
+        return _("No better plan was found, but there was not enough time to rule one out.")
     if report.status is OptimalityStatus.BOUNDED:
         share = i18n.format_decimal(f"{(report.gap_bp or 0) / _BP_PER_PERCENT:.1f}")
-        text = _("Another plan could save {price} at most ({share} %).", price=gap_text, share=share)
+        text = _("Another plan could save at most {price} ({share} %).", price=gap_text, share=share)
     elif report.mode in (PlanningMode.CHEAPEST, PlanningMode.DELIVERED):
-        text = _("Proven: no plan is cheaper.")
+        text = _("This is the cheapest possible plan.")
     else:
-        text = _("Proven: no plan is better.")
+        text = _("This is the best possible plan.")
     if report.is_pruned:
-        text += " " + _("There are very many shops; those were compared that have most, ask least or are nearest.")
+        text += " " + _("Only the shops with the most items, lowest prices or shortest distances were compared.")
     return text
 
 
 def get_mode_label(planning_mode: PlanningMode) -> str:
     """Return the display name of a planning mode."""
     return {
-        PlanningMode.BEST: _("Best mix"),
+        PlanningMode.BEST: _("Best overall"),
         PlanningMode.CHEAPEST: _("Cheapest"),
-        PlanningMode.SHORTEST: _("Fetched, shortest way"),
-        PlanningMode.FEWEST_STOPS: _("Fetched, fewest stops"),
-        PlanningMode.DELIVERED: _("All delivered"),
+        PlanningMode.SHORTEST: _("Pickup, shortest route"),
+        PlanningMode.FEWEST_STOPS: _("Pickup, fewest stops"),
+        PlanningMode.DELIVERED: _("Delivery only"),
     }[planning_mode]
 
 

@@ -39,7 +39,7 @@ class ShoppingList:
         """Parse the list. Raises InvalidInputError if it is too long."""
         parsed_lines = parse.parse_list(self.text, MAX_LIST_ITEMS)
         if len(parsed_lines) > MAX_LIST_ITEMS:
-            raise InvalidInputError(f"A list has at most {MAX_LIST_ITEMS} things, this one has more.")
+            raise InvalidInputError(f"A list can have at most {MAX_LIST_ITEMS} items.")
         return parsed_lines
 
     def get_preference(self, line: ShoppingListLine) -> LinePreference:
@@ -63,7 +63,7 @@ def decode_text_file(data: bytes) -> str:
             continue
         if "\0" not in text:  # NUL indicates a binary file.
             return text
-    raise InvalidInputError("This file is no text. Save the list as text or CSV.")
+    raise InvalidInputError("This is not a text file. Save the list as text or CSV.")
 
 
 def get_line_key(line: ShoppingListLine) -> str:
@@ -79,7 +79,7 @@ def serialize_preferences(preferences: Mapping[str, LinePreference]) -> Serializ
 def deserialize_preferences(value: object) -> dict[str, LinePreference]:
     """Build preferences from JSON values. Raises ValueError or TypeError."""
     if not isinstance(value, dict):
-        raise TypeError("choices have names")
+        raise TypeError("preferences must be an object")
     return {
         str(key): LinePreference(_parse_product_numbers(only), _parse_product_numbers(never))
         for key, (only, never) in value.items()
@@ -89,7 +89,7 @@ def deserialize_preferences(value: object) -> dict[str, LinePreference]:
 def _parse_product_numbers(values: Iterable[object]) -> frozenset[int]:
     numbers = frozenset(value for value in values if type(value) is int and 0 <= value < 2**64)
     if len(numbers) > _MAX_PREFERRED_PRODUCTS:
-        raise ValueError("nobody chooses among so many")
+        raise ValueError("too many preferred products")
     return numbers
 
 
@@ -113,7 +113,7 @@ def decode_list_link(text: str) -> ShoppingList:
         )  # The limit guards against decompression bombs.
         list_text, preferences = payload
         if decompressor.unconsumed_tail or type(list_text) is not str:
-            raise ValueError("no list of ours")
+            raise ValueError("not a shopping list")
         return ShoppingList(list_text, deserialize_preferences(preferences))
     except (ValueError, TypeError, zlib.error, RecursionError):
-        raise InvalidInputError("This link to a list is damaged. Ask for a new one, or paste the list.") from None
+        raise InvalidInputError("This list link is invalid. Ask for a new one, or paste the list.") from None

@@ -26,13 +26,13 @@ def save_shopping_list(
     """Save a named list from its text, or from a link that also carries product choices."""
     name = " ".join(name.split())
     if not 1 <= len(name) <= MAX_NAME_CHARS:
-        raise InvalidInputError(f"Give the list a name of 1 to {MAX_NAME_CHARS} characters.")
+        raise InvalidInputError(f"The list name must have 1 to {MAX_NAME_CHARS} characters.")
     shopping_list = models.decode_list_link(link) if link else ShoppingList(text)
     lines = shopping_list.parse_lines()
     if not lines:
-        raise InvalidInputError("There is nothing on this list.")
+        raise InvalidInputError("The list is empty.")
     if tx.shopping.get_list(name) is None and len(tx.shopping.list_all()) >= MAX_LISTS:
-        raise InvalidInputError(f"There are {MAX_LISTS} lists already: remove one first.")
+        raise InvalidInputError(f"You have reached the limit of {MAX_LISTS} lists. Remove one first.")
     tx.shopping.save_list(ShoppingListRow(name, models.encode_list_link(shopping_list), context.env.now_ms()))
     return {"name": name, "lines": len(lines)}, PostCommit()
 
@@ -73,7 +73,7 @@ def set_product_preference(
     """Save which products to use or avoid for a line on any list. With neither, clear the preference."""
     parsed_line = parse.parse_line(line)
     if parsed_line is None:
-        raise InvalidInputError("Say for which thing you choose, such as flour.")
+        raise InvalidInputError("Enter the item that this preference applies to, such as flour.")
     choice = LinePreference(frozenset(only or ()), frozenset(never or ()))
     save_preferences(tx, ShoppingList(line).with_preference(parsed_line, choice), [models.get_line_key(parsed_line)])
     return {
@@ -98,7 +98,7 @@ def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[st
 
 
 def _list_not_found(name: str) -> NotFoundError:
-    return NotFoundError(f"You have no list called '{name}'. `coopnode list show` names them.")
+    return NotFoundError(f"List '{name}' does not exist. Run `coopnode list show` to see your lists.")
 
 
 OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -40,11 +40,11 @@ def add_rfq(
     """
     line = parse.parse_line(what)
     if line is None or not (line.words or line.code):
-        raise InvalidInputError("Say what you are looking for, such as: 200 kg rye.")
+        raise InvalidInputError("Enter what you are looking for, such as: 200 kg rye.")
     if not 1 <= days <= MAX_RFQ_DAYS:
-        raise InvalidInputError(f"It can be wanted for 1 to {MAX_RFQ_DAYS} days.")
+        raise InvalidInputError(f"A request must stay open for 1 to {MAX_RFQ_DAYS} days.")
     if kind not in ("", shopping_rfqs.HELP_REQUEST, shopping_rfqs.HELP_OFFER):
-        raise InvalidInputError("It is help that you ask for, help that you offer, or else goods and services.")
+        raise InvalidInputError("The kind must be a request for help, an offer of help, or goods and services.")
     now_ms, title = context.env.now_ms(), line.words or line.code
     fields: Json = {"title": title, "said_ms": now_ms, "until_ms": now_ms + days * DAY_MS}
     fields |= {"kind": kind} if kind else {}
@@ -73,7 +73,7 @@ def remove_rfq(tx: Transaction, context: NodeContext, *, what: str) -> tuple[Jso
         None,
     )
     if key is None:
-        raise NotFoundError(f"You are not looking for '{what}'.")
+        raise NotFoundError(f"You have no request for '{what}'.")
     post_commit = own_records.publish_records(tx, context, [(RFQ, key, None)])
     return publication_status.get_publication_status(tx, context), post_commit
 

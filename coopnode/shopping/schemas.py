@@ -19,10 +19,10 @@ LatLonText = Annotated[
     str,
     Meta(
         pattern=r"^(-?[0-9]{1,2}(\.[0-9]{1,7})?,-?[0-9]{1,3}(\.[0-9]{1,7})?)?$",
-        description="In degrees north and east: 52.52,13.405.",
+        description="Latitude and longitude: 52.52,13.405.",
     ),
 ]
-LocalTimeText = Annotated[str, describe_field("As the clocks at the start show it: 2027-03-14T09:30.")]
+LocalTimeText = Annotated[str, describe_field("Local time at the starting point: 2027-03-14T09:30.")]
 ProductNumbers = Annotated[tuple[ProductNumber, ...], Meta(max_length=50)]
 
 
@@ -30,9 +30,9 @@ class ListChoiceInput(ApiRequest, frozen=True, kw_only=True):
     """The buyer's product choices for one line."""
 
     only: Annotated[
-        ProductNumbers, describe_field("Products: one is always taken, of several any. Empty: whatever fits.")
+        ProductNumbers, describe_field("Restrict the line to any of these products. Empty: any match.")
     ] = ()
-    never: Annotated[ProductNumbers, describe_field("Products that are not wanted.")] = ()
+    never: Annotated[ProductNumbers, describe_field("Products to exclude.")] = ()
 
 
 class ListMatchRequest(ApiRequest, frozen=True, kw_only=True):
@@ -40,15 +40,15 @@ class ListMatchRequest(ApiRequest, frozen=True, kw_only=True):
 
     text: Annotated[
         str,
-        Meta(min_length=1, max_length=MAX_LIST_CHARS, description="As people write lists: a thing a line, a recipe."),
+        Meta(min_length=1, max_length=MAX_LIST_CHARS, description="Free text, such as one item per line or a recipe."),
     ]
-    choices: Annotated[dict[str, ListChoiceInput], describe_field("By the `key` of a line in an earlier answer.")] = (
-        field(default_factory=dict)
-    )
+    choices: Annotated[
+        dict[str, ListChoiceInput], describe_field("Choices by line `key` from an earlier response.")
+    ] = field(default_factory=dict)
     near: LatLonText = ""
     criteria: Annotated[
         tuple[Annotated[str, Meta(max_length=100)], ...],
-        Meta(max_length=20, description="Voted criteria that the sellers must meet."),
+        Meta(max_length=20, description="Voted criteria that sellers must meet."),
     ] = ()
 
 
@@ -58,27 +58,26 @@ TripModeName = Literal["best", "cheapest", "shortest", "fewest_stops", "delivere
 class TripPlanRequest(ListMatchRequest, frozen=True, kw_only=True):
     """A shopping list with trip constraints. The trip starts at `near`, or else at the first shop."""
 
-    end: Annotated[LatLonText, describe_field("Where it ends. Empty: where it began.")] = ""
+    end: Annotated[LatLonText, describe_field("End point; empty for a round trip.")] = ""
     leave: Annotated[
         str,
         Meta(
             pattern=r"^([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2})?$",
-            description="2027-03-14T09:30. Empty: when most shops are open.",
+            description="Departure time: 2027-03-14T09:30. Empty: when most shops are open.",
         ),
     ] = ""
     by: Literal["car", "bike", "foot"] = "car"
     mode: Annotated[
-        TripModeName, describe_field("What is thought about longest; plans by the other modes come along.")
+        TripModeName,
+        describe_field("Primary objective. Plans for the other modes are included, with less search effort."),
     ] = "best"
-    stops: Annotated[int, Meta(ge=1, le=50, description="At most so many.")] | None = None
-    metres: Annotated[int, Meta(ge=1, le=10**7, description="At most so far.")] | None = None
-    minutes: Annotated[int, Meta(ge=1, le=1_440, description="At most so long.")] | None = None
-    budget_minor: Annotated[int, Meta(ge=1, le=10**15, description="At most for goods and delivery.")] | None = None
+    stops: Annotated[int, Meta(ge=1, le=50, description="Maximum number of stops.")] | None = None
+    metres: Annotated[int, Meta(ge=1, le=10**7, description="Maximum distance.")] | None = None
+    minutes: Annotated[int, Meta(ge=1, le=1_440, description="Maximum duration.")] | None = None
+    budget_minor: Annotated[int, Meta(ge=1, le=10**15, description="Maximum cost of goods and shipping.")] | None = None
     prove_s: Annotated[
         int,
-        Meta(
-            ge=0, le=MAX_SOLVER_S, description="So many seconds are spent on proving that no plan by `mode` is better."
-        ),
+        Meta(ge=0, le=MAX_SOLVER_S, description="Seconds to spend on proving that the plan for `mode` is optimal."),
     ] = 0
 
 
@@ -89,9 +88,9 @@ class ListOfferSchema(ApiResponse, frozen=True, kw_only=True):
     member_name: str
     sku: str
     title: str
-    packs: Annotated[int, describe_field("How many bring home what is wanted.")]
-    buy: Annotated[str, describe_field("The same for people: 2 ×, 1.5 kg.")]
-    cost: Annotated[PriceSchema | None, describe_field("For all of them; null: on request.")]
+    packs: Annotated[int, describe_field("Units needed to cover the requested amount.")]
+    buy: Annotated[str, describe_field("Formatted for display: 2 ×, 1.5 kg.")]
+    cost: Annotated[PriceSchema | None, describe_field("Total for all units; null if the price is on request.")]
     in_stock: bool
     distance_m: int | None
 
@@ -101,25 +100,23 @@ class ListCandidateSchema(ApiResponse, frozen=True, kw_only=True):
 
     number: ProductNumber
     will_do: Annotated[
-        bool, describe_field("Whether a plan may take it; else it is a substitute, for the buyer to choose.")
+        bool, describe_field("Whether a plan may use it; otherwise it is a substitute that the buyer must choose.")
     ]
-    confidence: Annotated[
-        int, describe_field("In percent: of a hundred matches like this one, so many are what people mean.")
-    ]
-    why: Annotated[tuple[str, ...], describe_field("For people.")]
-    lacks: Annotated[tuple[str, ...], describe_field("Words of the line that nothing in it is like.")]
+    confidence: Annotated[int, describe_field("Estimated probability that the match is correct, in percent.")]
+    why: Annotated[tuple[str, ...], describe_field("Human-readable reasons.")]
+    lacks: Annotated[tuple[str, ...], describe_field("Words of the line that the product does not match.")]
     sellers: Count
-    offers: Annotated[tuple[ListOfferSchema, ...], describe_field("The cheapest ones, the best first.")]
+    offers: Annotated[tuple[ListOfferSchema, ...], describe_field("The cheapest offers, best first.")]
 
 
 class ListLineSchema(ApiResponse, frozen=True, kw_only=True):
     """A shopping list line with its matches."""
 
-    raw: Annotated[str, describe_field("As it was written.")]
-    key: Annotated[str, describe_field("Names the line for `choices`.")]
-    wanted: Annotated[str, describe_field("How much, for people: 1.5 kg. Empty: one of whatever size.")]
+    raw: Annotated[str, describe_field("The line as entered.")]
+    key: Annotated[str, describe_field("Identifies the line in `choices`.")]
+    wanted: Annotated[str, describe_field("Requested amount, formatted: 1.5 kg. Empty: one of any size.")]
     found: bool
-    stale: Annotated[bool, describe_field("Nobody has what was chosen, so something else stands in for it.")]
+    stale: Annotated[bool, describe_field("The chosen product is unavailable, so another is substituted.")]
     things: tuple[ListCandidateSchema, ...]
 
 
@@ -129,13 +126,13 @@ class ListMatchResponse(ApiResponse, frozen=True, kw_only=True):
     lines: tuple[ListLineSchema, ...]
     found: Count
     coverage: CoverageSchema
-    note: Annotated[str, describe_field("For people: whether this node keeps only a part.")]
+    note: Annotated[str, describe_field("Human-readable note if this node holds only part of the catalog.")]
 
 
 class TripPurchaseSchema(ApiResponse, frozen=True, kw_only=True):
     """An item to buy."""
 
-    line: Annotated[str, describe_field("As it was written.")]
+    line: Annotated[str, describe_field("The line as entered.")]
     sku: str
     title: str
     packs: int
@@ -152,7 +149,7 @@ class TripStopSchema(ApiResponse, frozen=True, kw_only=True):
     lon_e7: int
     arrive: LocalTimeText
     leave: LocalTimeText
-    metres: Annotated[int, describe_field("From the place before.")]
+    metres: Annotated[int, describe_field("Distance from the previous stop.")]
     things: tuple[TripPurchaseSchema, ...]
 
 
@@ -171,7 +168,7 @@ class TripMissingItemSchema(ApiResponse, frozen=True, kw_only=True):
 
     line: str
     why: Literal["nobody", "sold_out", "out_of_reach", "too_dear"]
-    part: Annotated[bool, describe_field("Some of it comes home.")]
+    part: Annotated[bool, describe_field("Whether the item is partly covered.")]
     text: str
 
 
@@ -181,12 +178,12 @@ class OptimalityGapSchema(ApiResponse, frozen=True, kw_only=True):
     known: Annotated[
         Literal["best", "bounded", "open", "no_solver"],
         describe_field(
-            "`best`: no plan is better. `bounded`: another could save `saves` at most. `open`: the time was too short "
-            "to say. `no_solver`: this node can only search."
+            "`best`: optimal. `bounded`: another plan could save at most `saves`. `open`: the solver ran out "
+            "of time. `no_solver`: this node has no exact solver."
         ),
     ]
     saves: PriceSchema | None
-    text: Annotated[str, describe_field("For people.")]
+    text: Annotated[str, describe_field("Human-readable summary.")]
 
 
 class TripPlanSchema(ApiResponse, frozen=True, kw_only=True):
@@ -202,7 +199,7 @@ class TripPlanSchema(ApiResponse, frozen=True, kw_only=True):
     stops: tuple[TripStopSchema, ...]
     parcels: tuple[TripShipmentSchema, ...]
     missing: tuple[TripMissingItemSchema, ...]
-    assurance: Annotated[OptimalityGapSchema | None, describe_field("Only where `prove_s` has asked for it.")]
+    assurance: Annotated[OptimalityGapSchema | None, describe_field("Present only if `prove_s` was set.")]
 
 
 class TripPlanResponse(ApiResponse, frozen=True, kw_only=True):

@@ -28,7 +28,7 @@ def export_gpx(trip: ShoppingTrip, start: SearchLocation | None, end: SearchLoca
     """Return the trip as a GPX 1.1 route."""
     points = [_render_route_point(start, _("Start"))] if start is not None else []
     for number, visit in enumerate(trip.visits, 1):
-        assert visit.seller.place is not None, "nobody goes where nothing is"
+        assert visit.seller.place is not None, "a visited shop has a location"
         description = "\n".join(labels.format_trip_item(item) for item in visit.items)
         points.append(_render_route_point(visit.seller.place, f"{number}. {visit.seller.name}", description))
     home = end or start

@@ -101,7 +101,7 @@ def build_shopping_trip(
     visits = []
     for stop in plan.stops:
         place = trip_problem.problem.shops[stop.shop].place
-        assert place is not None, "nobody goes where nothing is"
+        assert place is not None, "a visited shop has a location"
         distance_m = 0 if previous_place is None else trip_problem.problem.travel.distances_m[previous_place][place]
         arrival = trip_problem.departure + timedelta(seconds=stop.arrive_s + stop.wait_s)
         departure = trip_problem.departure + timedelta(seconds=stop.leave_s)

@@ -31,10 +31,10 @@ def render_chart(result: dict[str, Any], cluster: SimulatedCluster) -> str:
         f'<text x="{LEFT}" y="28" font-size="16">{escape(title)}</text>',
     ]
     parts += _render_plot(
-        "share of nodes that have a word, by seconds since it was told", 0, get_coverage_series(cluster), y_max=1.0
+        "share of nodes that have an item, by seconds since publication", 0, get_coverage_series(cluster), y_max=1.0
     )
     parts += _render_plot(
-        "kilobytes a second on all links, by seconds of the run", 1, get_traffic_series(cluster), y_max=None
+        "traffic on all connections (kB/s), by seconds of the run", 1, get_traffic_series(cluster), y_max=None
     )
     parts.append("</svg>")
     return "\n".join(parts) + "\n"
@@ -49,8 +49,8 @@ def get_coverage_series(cluster: SimulatedCluster) -> dict[str, Points]:
     live_count = max(1, len(cluster.get_live_nodes()))
     all_delays = sorted(delay for trace in traces for delay in trace.delays_ms)
     return {
-        "all words": _build_cdf(all_delays, len(traces) * max(1, live_count - 1)),
-        "the slowest": _build_cdf(sorted(slowest.delays_ms), max(1, live_count - 1)),
+        "all items": _build_cdf(all_delays, len(traces) * max(1, live_count - 1)),
+        "slowest item": _build_cdf(sorted(slowest.delays_ms), max(1, live_count - 1)),
     }
 
 

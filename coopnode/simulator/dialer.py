@@ -135,4 +135,4 @@ class SimulatedDialer:
                 if candidate != peer and is_evaluation_complete(stats, self._node.monotonic_ms()):
                     self._node.broadcast.reset_stats(connections[candidate], self._node.monotonic_ms())
             if peer is not None:
-                self._node.close(connections[peer], None, "this link has told nothing; another is tried")
+                self._node.close(connections[peer], None, "no gossip was relayed; trying another peer")

@@ -408,6 +408,6 @@ class SimulatedNode:
             self.handle_events(connection, connection.session.tick(self.monotonic_ms()))
             self.dirty[connection] = None
         if connection.visit_end_us <= now_us:
-            self.close(connection, None, "it was a visit")
+            self.close(connection, None, "visit complete")
         elif not connection.is_admitted and now_us >= connection.opened_us + ADMISSION_TIMEOUT_US:
-            self.close(connection, RejectionReason.TIMED_OUT, "the peer did not say where it stands")
+            self.close(connection, RejectionReason.TIMED_OUT, "the peer did not send its status")

@@ -82,9 +82,7 @@ def validate_parameters(params: SimulationParameters) -> None:
         value = getattr(params, field.name)
         if bounds is not None and not bounds[0] <= value <= bounds[1]:
             name = field.name.replace("_", " ")
-            raise InvalidSimulationError(
-                f"The number for '{name}' must be from {bounds[0]:,} to {bounds[1]:,}, not {value:,}."
-            )
+            raise InvalidSimulationError(f"'{name}' must be between {bounds[0]:,} and {bounds[1]:,}, not {value:,}.")
 
 
 def apply_overrides(params: SimulationParameters, overrides: Mapping[str, object]) -> SimulationParameters:

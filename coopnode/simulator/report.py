@@ -22,34 +22,34 @@ def _iter_rows(result: SimulationResult) -> Iterator[tuple[str, str]]:
     if broadcast is not None:
         yield "words", f"{broadcast['words']:,}"
         yield "missed", f"{broadcast['missed']:,}"
-        yield "last hop, worst and mean", f"{broadcast['last_hop']}, {broadcast['last_hop_mean']}"
-        yield (
-            "payload redundancy, mean and worst",
-            f"{broadcast['redundancy']:.3f}, {broadcast['redundancy_worst']:.3f}",
-        )
-        yield "a node has a word after, p50 p99 max", _format_latency(broadcast["delay_ms"])
-        yield "all have a word after, p50 p99 max", _format_latency(broadcast["to_all_ms"])
-        yield "brought by anti-entropy instead", f"{broadcast['brought_by_anti_entropy']:,}"
+        yield "last hop (max, mean)", f"{broadcast['last_hop']}, {broadcast['last_hop_mean']}"
+        yield "payload redundancy (mean, max)", f"{broadcast['redundancy']:.3f}, {broadcast['redundancy_worst']:.3f}"
+        yield "delivery latency (p50, p99, max)", _format_latency(broadcast["delay_ms"])
+        yield "time to reach all nodes (p50, p99, max)", _format_latency(broadcast["to_all_ms"])
+        yield "deliveries by anti-entropy", f"{broadcast['brought_by_anti_entropy']:,}"
     traffic = result.get("traffic")
     if traffic is not None:
         for name, size in traffic["groups"].items():
             yield f"bytes: {name}", f"{size:,}"
-        yield "control and duplicates over payload", f"{traffic['overhead']:.3f}"
-        yield "a node a day at this pace, on the wire", f"{traffic['node_wire_bytes_per_day'] / 1e6:,.1f} MB"
+        yield "control and duplicate bytes per payload byte", f"{traffic['overhead']:.3f}"
+        yield "wire traffic per node per day", f"{traffic['node_wire_bytes_per_day'] / 1e6:,.1f} MB"
     connections = result["links"]
-    yield "links of a node, fewest mean most", f"{connections['fewest']}, {connections['mean']}, {connections['most']}"
+    yield (
+        "connections per node (min, mean, max)",
+        f"{connections['fewest']}, {connections['mean']}, {connections['most']}",
+    )
     for name, value in result.get("scenario_figures", {}).items():
         if isinstance(value, dict) and "kinds" in value:
             yield f"{name.replace('_', ' ')}: bytes after the handshake", _format_value(value["bytes_after_handshake"])
-            yield f"{name.replace('_', ' ')}: rounds of both sides", _format_value(value["rounds_both_sides"])
+            yield f"{name.replace('_', ' ')}: round trips of both sides", _format_value(value["rounds_both_sides"])
         else:
             yield name.replace("_", " "), _format_value(value)
     yield "trace", result["trace"][:16]
     machine = result["machine"]
-    yield "events a second, with the rules", f"{machine['events_per_second']:,}"
-    yield "events a second, scheduler alone", f"{machine['scheduler_events_per_second']:,}"
+    yield "events per second (full protocol)", f"{machine['events_per_second']:,}"
+    yield "events per second (scheduler only)", f"{machine['scheduler_events_per_second']:,}"
     if machine.get("processor_seconds"):
-        yield "seconds of the processor", f"{machine['processor_seconds']:,.1f}"
+        yield "CPU seconds", f"{machine['processor_seconds']:,.1f}"
     if machine.get("peak_memory_mb") is not None:
         yield "memory", f"{machine['peak_memory_mb']:,.0f} MB"
 
@@ -72,17 +72,18 @@ def build_summary(result: SimulationResult) -> list[str]:
     cost = result.get("cost")
     if cost is not None:
         paragraphs.append(
-            f"What it costs: with {cost['members']:,} members and {cost['heads_per_day']:g} new heads a day from each,"
-            f" {cost['heads_per_second']:.2f} heads a second reach everybody. A member's node sends"
-            f" {_format_size(cost['sent_per_hour'])} and receives about as much an hour, {_format_size(cost['sent_per_day'])} a day"
-            f" ({_format_size(cost['payload_per_day'])} would be the heads alone), catalogues not counted."
-            f" Without the heads of packets, a day has {_format_groups(cost['by_group_per_day'])}."
-            f" Of a metered line of 10 GB a month both ways take {cost['sent_per_day'] * 60 / 1e10:.0%}."
+            f"Bandwidth cost: with {cost['members']:,} members publishing {cost['heads_per_day']:g} heads a day "
+            f"each, every node receives {cost['heads_per_second']:.2f} heads per second. A node sends "
+            f"{_format_size(cost['sent_per_hour'])} per hour ({_format_size(cost['sent_per_day'])} per day) and "
+            f"receives about the same. The heads alone would be {_format_size(cost['payload_per_day'])} per "
+            "day; catalog sync is not included. Daily traffic without packet headers: "
+            f"{_format_groups(cost['by_group_per_day'])}. Both directions together use "
+            f"{cost['sent_per_day'] * 60 / 1e10:.0%} of a 10 GB monthly data plan."
         )
     if result["verdict"]:
-        paragraphs.append(f"{len(result['verdict'])} of the things that must hold do not.")
+        paragraphs.append(f"Invariant violations: {len(result['verdict'])}.")
     else:
-        paragraphs.append("Everything that must hold does.")
+        paragraphs.append("All invariants hold.")
     return paragraphs
 
 

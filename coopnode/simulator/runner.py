@@ -58,25 +58,23 @@ SCENARIOS: dict[str, SimulationScenario] = {
     scenario.defaults.scenario: scenario
     for scenario in (
         _define_scenario(
-            "single", "one member publishes again and again", broadcast.run_single_publisher, warm=10, interval_ms=1_000
+            "single", "one member publishes repeatedly", broadcast.run_single_publisher, warm=10, interval_ms=1_000
         ),
-        _define_scenario("many", "many members take turns", broadcast.run_many_publishers),
-        _define_scenario("burst", "many members publish in one moment", broadcast.run_burst),
+        _define_scenario("many", "many members publish in turn", broadcast.run_many_publishers),
+        _define_scenario("burst", "many members publish simultaneously", broadcast.run_burst),
         _define_scenario("random", "members publish at random", broadcast.run_random_publishers),
         _define_scenario(
-            "crash", "a share of the nodes is gone at once", faults.run_crash, share=0.5, items=40, interval_ms=500
+            "crash", "a share of the nodes crashes at once", faults.run_crash, share=0.5, items=40, interval_ms=500
         ),
+        _define_scenario("partition", "the network is split in half for a while", faults.run_partition, minutes=60.0),
         _define_scenario(
-            "partition", "nothing passes between two halves for a while", faults.run_partition, minutes=60.0
+            "churn", "nodes leave and rejoin continuously", faults.run_churn, share=0.3, items=100, interval_ms=1_000
         ),
-        _define_scenario(
-            "churn", "nodes come and go all the time", faults.run_churn, share=0.3, items=100, interval_ms=1_000
-        ),
-        _define_scenario("nat", "a share of the nodes cannot be called", faults.run_nat, share=0.5),
-        _define_scenario("liars", "a share of the nodes lies", byzantine.run_byzantine, share=0.2),
+        _define_scenario("nat", "a share of the nodes accepts no inbound connections", faults.run_nat, share=0.5),
+        _define_scenario("liars", "a share of the nodes is Byzantine", byzantine.run_byzantine, share=0.2),
         _define_scenario(
             "storm",
-            "everything goes wrong at once, as the seed says; then all is mended",
+            "random faults of all kinds at once, followed by recovery",
             chaos.run_chaos,
             nodes=20,
             share=1 / 3,
@@ -86,21 +84,21 @@ SCENARIOS: dict[str, SimulationScenario] = {
             warm=20,
         ),
         _define_scenario(
-            "year", "a co-op lives, week after week", soak.run_soak, nodes=50, skew_ms=60_000, minutes=0.5
+            "year", "soak test over many weeks of activity", soak.run_soak, nodes=50, skew_ms=60_000, minutes=0.5
         ),
         _define_scenario(
             "rude",
-            "guests break one rule after the other",
+            "adversaries violate one protocol rule after another",
             _run_violations,
             nodes=violations.HONEST_NODES + violations.ADVERSARY_MEMBERS,
             loss=0.0,
         ),
         _define_scenario(
-            "anti-entropy", "nothing is told at once, only when asked", steady_state.run_anti_entropy, warm=0
+            "anti-entropy", "no broadcast; items spread by anti-entropy only", steady_state.run_anti_entropy, warm=0
         ),
-        _define_scenario("reconnect", "two nodes meet again", steady_state.run_reconnect, nodes=1_002, loss=0.0),
+        _define_scenario("reconnect", "two nodes reconnect", steady_state.run_reconnect, nodes=1_002, loss=0.0),
         _define_scenario(
-            "cost", "everyday traffic, and what it costs a member", steady_state.run_cost, minutes=10.0, members=1_000
+            "cost", "steady-state bandwidth per member", steady_state.run_cost, minutes=10.0, members=1_000
         ),
     )
 }
@@ -109,7 +107,7 @@ SCENARIOS: dict[str, SimulationScenario] = {
 def get_default_parameters(name: str) -> SimulationParameters:
     """Return a scenario's default parameters. Raises InvalidSimulationError for an unknown name."""
     if name not in SCENARIOS:
-        raise InvalidSimulationError(f"There is no scenario '{name}'. There are: {', '.join(SCENARIOS)}.")
+        raise InvalidSimulationError(f"Unknown scenario '{name}'. Choose from: {', '.join(SCENARIOS)}.")
     return SCENARIOS[name].defaults
 
 

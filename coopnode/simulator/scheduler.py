@@ -56,7 +56,7 @@ class EventScheduler:
             action(argument)
             if processed % LIVELOCK_EVENTS == 0:
                 if self.now_us == last_check_us:
-                    raise LivelockError(f"Time stands still at {self.now_us / SECOND:.3f} s: a node is always due.")
+                    raise LivelockError(f"Livelock at {self.now_us / SECOND:.3f} s: a node keeps rescheduling itself.")
                 last_check_us = self.now_us
         self.event_count += processed
         self.now_us = max(self.now_us, time_us)

@@ -56,7 +56,7 @@ class SimulatedSync:
     def on_opened(self, connection: SimulatedConnection, opened: SessionOpened) -> None:
         if self._node.scheduler.now_us < self._banned_until_us.get(opened.identity.member_id, 0):
             self._node.close(
-                connection, RejectionReason.FORGED, "this node has sent forged items not long ago; try again later"
+                connection, RejectionReason.FORGED, "temporarily banned for sending forged items; try again later"
             )
             return
         connection.peer, connection.instance = opened.identity.member_id, opened.instance
@@ -71,7 +71,7 @@ class SimulatedSync:
         if connection.is_admitted or connection.peer is None:
             return
         if not self._node.env.coop.membership.roster.is_member(connection.peer):
-            self._node.close(connection, RejectionReason.NOT_MEMBER, "this member is not on the roster here")
+            self._node.close(connection, RejectionReason.NOT_MEMBER, "this member is not on the local roster")
             return
         for other in list(self._node.connections):
             if (
@@ -84,7 +84,7 @@ class SimulatedSync:
             if other.instance == connection.instance:
                 has_lower_id = self._node.member.member_id < connection.peer
                 loser = connection if connection.is_outbound != has_lower_id else other
-                self._node.close(loser, None, "there is a link already")
+                self._node.close(loser, None, "already connected")
                 if loser is connection:
                     return
             else:
@@ -104,7 +104,9 @@ class SimulatedSync:
                 self._node.send(other, DuplicateNodeMessage(connection.instance or bytes(8)))
             else:
                 self._node.close(
-                    other, RejectionReason.TIMED_OUT if other.is_open else None, "another run of this node has come"
+                    other,
+                    RejectionReason.TIMED_OUT if other.is_open else None,
+                    "replaced by a newer instance of this node",
                 )
             if connection.is_open and not connection.is_admitted:
                 self._admit(connection, status)
@@ -122,7 +124,7 @@ class SimulatedSync:
 
     def _admit(self, connection: SimulatedConnection, status: StatusMessage) -> None:
         if not connection.is_outbound and not self._has_capacity():
-            self._node.close(connection, None, "this node has links enough; call another member")
+            self._node.close(connection, None, "connection limit reached; try another member")
             return
         if connection.is_visit:
             self._node.send(connection, PruneMessage())
@@ -149,7 +151,7 @@ class SimulatedSync:
             connection.visit_end_us = connection.last_request_us + VISIT_IDLE_TIMEOUT_US
         if not connection.is_admitted and not isinstance(request, BlocksRequest):
             if len(connection.queued_requests) >= 2 * MAX_REQUESTS_IN_FLIGHT:
-                self._node.close(connection, RejectionReason.TOO_MANY, "more questions are under way than allowed")
+                self._node.close(connection, RejectionReason.TOO_MANY, "too many requests in flight")
                 return
             connection.queued_requests.append(request)
             return

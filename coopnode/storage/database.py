@@ -302,20 +302,19 @@ def translate_error(error: sqlite3.Error | OSError, path: Path) -> StorageError:
     text = _DISK_ERROR_TEXTS.get(error.errno or 0, "") if isinstance(error, OSError) else str(error)
     if "disk is full" in text:
         return StorageUnavailableError(
-            f"The disk is full: free some space for {path.parent} and try again. Nothing was lost."
+            f"The disk is full. Free up space in {path.parent} and try again. No data was lost."
         )
     if "locked" in text:
-        return StorageError(f"{path} is in use by another program. Stop it and try again.")
+        return StorageError(f"{path} is in use by another program. Stop that program and try again.")
     if "malformed" in text or "not a database" in text:
         return StorageError(
-            f"{path} is damaged. Stop the node and run `coopnode doctor --repair`: it takes over what can be read, "
-            "and the other members' nodes have the rest."
+            f"{path} is corrupt. Stop the node and run `coopnode doctor --repair` to recover the readable data; "
+            "the rest is fetched from other members' nodes."
         )
     if "readonly" in text or "unable to open" in text:
-        return StorageUnavailableError(f"{path} cannot be written. Check the rights of the data folder.")
+        return StorageUnavailableError(f"Cannot write to {path}. Check the permissions of the data directory.")
     if "disk I/O error" in text:
         return StorageUnavailableError(
-            f"The disk fails to read or write {path}. Copy the data folder to another disk, "
-            "and run `coopnode doctor` there."
+            f"Disk I/O error on {path}. Copy the data directory to another disk and run `coopnode doctor` there."
         )
-    return StorageError(f"The database {path} failed: {text}")
+    return StorageError(f"Database error in {path}: {text}")

@@ -80,9 +80,11 @@ class ImageStore:
                 write_durably(path, resized, mode=0o600)
             except OSError as error:
                 advice = (
-                    "The disk fails: run `coopnode doctor`" if error.errno == errno.EIO else "Make room on the disk"
+                    "The disk reports I/O errors: run `coopnode doctor`"
+                    if error.errno == errno.EIO
+                    else "Free up disk space"
                 )
-                message = f"The picture could not be kept: {error.strerror}. {advice}, and try again."
+                message = f"Could not save the image: {error.strerror}. {advice} and try again."
                 raise NodeError(message, status=507, problem="no_space") from error
             if self._own_bytes is not None and is_new:
                 self._own_bytes += len(resized)
@@ -121,8 +123,8 @@ class ImageStore:
             self._own_bytes = sum(file.size for file in self.iter_own_images())
         if self._own_bytes + added_bytes > self._max_own_bytes:
             raise NodeError(
-                f"Your pictures take all of the {self._max_own_bytes // MB:,} MB that they may. Raise "
-                "`most_own_pictures_mb` in the settings; pictures that no article shows any more go after a month.",
+                f"Your images have reached the limit of {self._max_own_bytes // MB:,} MB. Increase "
+                "`most_own_pictures_mb` in the settings. Images that no listing uses are deleted after a month.",
                 status=507,
                 problem="no_space",
             )
@@ -148,7 +150,7 @@ class ImageStore:
             temp_path.write_bytes(data)
             temp_path.replace(path)
         except OSError as error:  # The image is still served and is fetched again next time.
-            log.warning("a picture could not be kept: %s", error.strerror)
+            log.warning("Could not cache an image: %s", error.strerror)
             with suppress(OSError):
                 temp_path.unlink(missing_ok=True)
         self._bytes_since_eviction += len(data)

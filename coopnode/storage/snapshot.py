@@ -14,7 +14,7 @@ def create_snapshot(tx: Transaction, path: Path) -> None:
 
     *tx* must be read-only: SQLite would wait forever for a write transaction to end.
     """
-    assert tx.connection.execute("PRAGMA query_only").fetchone()[0], "a copy is made while reading"
+    assert tx.connection.execute("PRAGMA query_only").fetchone()[0], "snapshots require a read-only transaction"
     path.unlink(missing_ok=True)
     os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600))
     target = sqlite3.connect(path)
@@ -48,4 +48,4 @@ def verify_snapshot(path: Path) -> None:
     finally:
         connection.close()
     if results != ["ok"]:
-        raise StorageError(f"The database in this backup is damaged ({results[0]}). Take another backup.")
+        raise StorageError(f"The database in this backup is corrupt ({results[0]}). Use another backup.")

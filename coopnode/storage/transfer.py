@@ -37,7 +37,7 @@ def transfer_database(source: Database, target: Database, on_progress: ProgressC
     progress = target.write(_read_progress)
     if progress is None and target.read(_has_data):
         raise StorageError(
-            "There is a node in that store already. Name an empty one, or add --replace to throw it away."
+            "The target database already contains a node. Use an empty database, or add --replace to overwrite it."
         )
     if progress is None or progress[0] != fingerprint:
         clear_database(target)  # Remove what a transfer of a different state left behind.
@@ -152,7 +152,9 @@ def _verify_transfer(source: Database, target: Database) -> int:
         count_rows = lambda tx, sql=sql: tx.connection.execute(sql).fetchone()[0]  # noqa: E731
         old, new = source.read(count_rows), target.read(count_rows)
         if old != new:
-            raise StorageError(f"{old - new:,} rows of '{name}' have not come. Nothing was changed: begin again.")
+            raise StorageError(
+                f"{old - new:,} rows of table '{name}' were not copied. The source is unchanged; run the command again."
+            )
         total += new
     roots = [
         database.read(
@@ -165,10 +167,13 @@ def _verify_transfer(source: Database, target: Database) -> int:
     if roots[0] != roots[1] or source.read(lambda old: old.gossip_items.get_frontier()) != target.read(
         lambda new: new.gossip_items.get_frontier()
     ):
-        raise StorageError("What has come is not what was there. Nothing was changed: begin again with --replace.")
+        raise StorageError(
+            "The copy does not match the source. The source is unchanged; run the command again with --replace."
+        )
     if target.read(lambda new: next(iter_corrupt_streams(new, lambda: False, b""), None)) is not None:
         raise StorageError(
-            "A catalogue is not what its member has signed. Nothing was changed: run `coopnode doctor --repair` first."
+            "A catalog does not match its member's signature. The source is unchanged; run `coopnode doctor "
+            "--repair` first."
         )
     return total
 

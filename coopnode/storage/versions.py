@@ -25,10 +25,10 @@ def describe_newer_schema(connection: sqlite3.Connection) -> str:
     required_version = "" if row is None else bytes(row[0]).decode("utf-8", "replace")
     if required_version == __version__:  # A development build between two releases.
         required_version = ""
-    detail = f" (it needs {required_version}, this is {__version__})" if required_version else ""
+    detail = f" (it requires {required_version}, but this is {__version__})" if required_version else ""
     return (
-        f"This data folder was written by a newer version of coopnode{detail}. "
-        "Install that version, as docs/upgrading.md says; nothing was changed."
+        f"This data directory was written by a newer version of coopnode{detail}. Install that version. "
+        "Nothing was changed."
     )
 
 

@@ -96,14 +96,16 @@ def mark_statement_paid(
     _require_treasurer(tx, context)
     months, member_id = _parse_statement_period(period, context.env.now_ms()), parse_member_id(member)
     if months.first != months.last:
-        raise InvalidInputError("A bill is for one month: name it, such as 2026-12.")
+        raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
     currency = (currency.strip() or context.config.currency).upper()
     statement = statements.load_statements(tx, context, months).statements.get((member_id, currency), MemberStatement())
     if not statement.get_settlement_entries():
-        raise InvalidInputError("Nothing is open on this bill.")
+        raise InvalidInputError("This statement has no outstanding balance.")
     text = views.serialize_signed_money(statement.open_minor, currency)["text"]
     if seen and seen != text:
-        raise InvalidInputError("This bill has changed since you looked at it. Nothing was booked: see how it stands.")
+        raise InvalidInputError(
+            "This statement has changed since you viewed it. Nothing was recorded; review it and try again."
+        )
     common_fields = {"at_ms": context.env.now_ms(), "currency": currency, "member": member_id, "month": months.last}
     # The key includes the entry count, so a double submit before publication records only once.
     key = f"bill/{months.last}/{currency}/{member_id.hex()}/{statement.entry_count}"
@@ -137,7 +139,7 @@ def export_treasury_journal(
 ) -> tuple[Json, PostCommit]:
     """Export the journal for hledger or Beancount, or as CSV."""
     if form not in set(JournalFormat):
-        raise InvalidInputError(f"The purse is written as one of: {', '.join(JournalFormat)}.")
+        raise InvalidInputError(f"Unknown export format. Choose one of: {', '.join(JournalFormat)}.")
     report, catalog = (
         reports.build_treasury_report(tx, context, parse_period(period, context.env.now_ms())),
         CatalogReader(tx, context),
@@ -165,7 +167,7 @@ def parse_period(text: str, now_ms: int) -> AccountingPeriod:
     month = int(match[2]) if match and match[2] else 0
     if match is None or (match[2] and not 1 <= month <= 12):
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is no time: write a year such as {year}, or a month such as {year}-01."
+            f"'{truncate_input(text)}' is not a valid period. Enter a year such as {year} or a month such as {year}-01."
         )
     first = int(match[1]) * 100
     return AccountingPeriod(first + month, first + month) if month else AccountingPeriod(first + 1, first + 12)
@@ -174,7 +176,8 @@ def parse_period(text: str, now_ms: int) -> AccountingPeriod:
 def _require_treasurer(tx: Transaction, context: NodeContext) -> None:
     if not is_treasurer(tx, context):
         raise NodeError(
-            "Only the treasurer writes into the purse. Members elect one: `coopnode vote propose --elect treasurer`."
+            "Only the treasurer can record journal entries. To elect one, run `coopnode vote propose --elect "
+            "treasurer`."
         )
 
 
@@ -198,12 +201,12 @@ def _parse_journal_input(
     if fields.get("member"):
         value["member"] = parse_member_id(fields["member"])
     elif kind in (JournalEntryKind.FEE, JournalEntryKind.PATRONAGE_REFUND, *PASS_THROUGH_KINDS):
-        raise InvalidInputError("Say which member this is about: fees, refunds and bills are reckoned by member.")
+        raise InvalidInputError("Select a member. Fees, patronage refunds and statements are recorded per member.")
     if kind in PASS_THROUGH_KINDS and not fields.get("period"):
-        raise InvalidInputError("Say for which month this is: a bill is often paid in the next one.")
+        raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
     if fields.get("day"):
         if parse_date_ms(fields["day"]) > now_ms:
-            raise InvalidInputError("Money that has not moved yet is not booked: choose today, or a day before.")
+            raise InvalidInputError("The date cannot be in the future.")
         value["at_ms"] = min(now_ms, parse_date_ms(fields["day"]) + DAY_MS // 2)
     if fields.get("until"):
         value["until_ms"] = parse_date_ms(fields["until"]) + DAY_MS - 1
@@ -212,13 +215,15 @@ def _parse_journal_input(
     if fields.get("vote"):
         value["poll"] = _find_spending_poll(tx, context, fields["vote"])
     if not value.get("link", "https://").startswith(("https://", "http://")):
-        raise InvalidInputError("A link begins with https://.")
+        raise InvalidInputError("The link must start with https://.")
     if not any(first_ms <= value["at_ms"] <= last_ms for first_ms, last_ms in _get_own_terms(tx, context)):
-        raise InvalidInputError("You were not the treasurer on that day: who was then books it.")
+        raise InvalidInputError(
+            "You were not the treasurer on that date. The treasurer at the time must record this entry."
+        )
     try:
         journal.parse_journal_entry(value)
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be booked: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(f"Invalid journal entry: {error.detail}.", problem=error.reason.value) from error
     return value
 
 
@@ -243,7 +248,7 @@ def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> b
         if approval.poll_id.hex().startswith(prefix)
     ]
     if len(matches) != 1:
-        raise InvalidInputError("No vote has decided such a spending. `coopnode purse show` lists those that have.")
+        raise InvalidInputError("No approved spending matches this vote ID. Run `coopnode purse show` to list them.")
     return matches[0].poll_id
 
 

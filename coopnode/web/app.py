@@ -197,10 +197,10 @@ def _create_gossip_handler(node: NodeRuntime) -> Handler:
                 socket, SessionRole.LISTENER, None, on_admitted=partial(release_slot, request)
             )
         except (ConnectionError, aiohttp.ClientError, StorageUnavailableError) as error:
-            log.debug("a link broke: %s", error)
+            log.debug("Peer connection lost: %s", error)
         except Exception:
             # The error middleware cannot handle this: the socket is already upgraded and cannot carry an HTTP response.
-            log.exception("a link failed")
+            log.exception("Peer connection failed")
         return socket
 
     return handle_gossip

@@ -144,9 +144,7 @@ class ControlServer:
         except (NodeError, StorageError) as error:
             return _msgpack_response({"error": str(error), "problem": getattr(error, "problem", "store")}, status=409)
         except (TypeError, ValueError) as error:
-            return _msgpack_response(
-                {"error": f"The node did not understand the command: {error}.", "problem": "bad_input"}, status=400
-            )
+            return _msgpack_response({"error": f"Invalid command: {error}.", "problem": "bad_input"}, status=400)
         return _msgpack_response(result, status=200)
 
     async def _dispatch(self, name: str, arguments: dict[str, Any]) -> Json:
@@ -225,7 +223,7 @@ class ControlServer:
 
     async def _get_sync_status(self) -> Json:
         if self._manual_sync is None:
-            raise NodeError("Nobody has been asked yet. `coopnode sync` asks the other members.")
+            raise NodeError("No sync has been started. Run `coopnode sync` to sync with the other members.")
         status = await self._manual_sync.get_status()
         names = await self._node.read(
             _get_member_names, self._node.context, [head.stream.member_id for head in status.missing_heads]
@@ -317,7 +315,7 @@ class ControlServer:
         """
         origin = await self._node.read(lambda tx: tx.feeds.get_origin(sku))
         if origin is None or origin[0] != name:
-            raise NotFoundError(f"The feed '{name}' has not brought an article '{sku}'.")
+            raise NotFoundError(f"Feed '{name}' has not imported a listing with SKU '{sku}'.")
         sale = sale or self._node.context.env.random_bytes(16).hex()
         await self._node.feeds.queue_sale(sku, location, -pieces, sale=sale)
         outcome = await self._node.feeds.sales.wait_for_attempt(sale, SALE_SYNC_TIMEOUT_S)

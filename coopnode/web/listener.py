@@ -171,7 +171,7 @@ def _get_inherited_sockets(host: str, port: int) -> list[socket.socket]:
     if any(sock.family not in (socket.AF_INET, socket.AF_INET6) or sock.type != socket.SOCK_STREAM for sock in sockets):
         for sock in sockets:
             sock.close()
-        raise NodeError("systemd hands the node a socket that is no TCP port: see ListenStream in its socket unit.")
+        raise NodeError("The socket passed by systemd is not a TCP socket. Check ListenStream in the socket unit.")
     if listen_env["LISTEN_FDNAMES"] == RESTART_FD_NAME and sockets[0].getsockname()[:2] != _resolve_listen_address(
         host, port, sockets[0]
     ):
@@ -197,14 +197,14 @@ def _bind(host: str, port: int) -> socket.socket:
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
             raise NodeError(
-                f"Port {port} on {host} is in use by another program. Stop that one, or choose another port: "
-                "`--port 8421`, or 'port' in the settings."
+                f"Port {port} on {host} is already in use. Stop the other program or choose another port with "
+                "`--port 8421` or the 'port' setting."
             ) from error
         if error.errno == errno.EACCES:
-            raise NodeError(f"Port {port} needs rights that this user does not have. Use a port above 1023.") from error
+            raise NodeError(f"Permission denied for port {port}. Use a port above 1023.") from error
         if error.errno == errno.EADDRNOTAVAIL or isinstance(error, socket.gaierror):
             raise NodeError(
-                f"{host} is no address of this machine. Set 'host' to 127.0.0.1 behind a proxy, or to 0.0.0.0 to be "
-                "reached from everywhere; where others find you belongs in 'public_url'."
+                f"{host} is not an address of this machine. Set 'host' to 127.0.0.1 behind a proxy, or to "
+                "0.0.0.0 to listen on all interfaces. Put the public address in 'public_url'."
             ) from error
-        raise NodeError(f"The node cannot listen on {host}:{port}: {error.strerror or error}.") from error
+        raise NodeError(f"Cannot listen on {host}:{port}: {error.strerror or error}.") from error

@@ -60,7 +60,11 @@ class ShutdownController:
             self.should_restart = self.is_stale = isinstance(error, StaleDatabaseError)
             if self.should_restart:
                 return
-            raise error if isinstance(error, (NodeError, StorageError)) else NodeError(f"The node had to stop: {error}")
+            raise (
+                error
+                if isinstance(error, (NodeError, StorageError))
+                else NodeError(f"The node stopped because of an error: {error}")
+            )
 
 
 async def close_if_shutting_down(request: web.Request, response: web.StreamResponse) -> None:

@@ -116,18 +116,18 @@ async def fill_cart(page: Page, shop: RunningNode) -> None:
     await page.get_by_role("searchbox").fill("tomatoes")
     await page.keyboard.press("Enter")
     await page.get_by_role("link", name="Peeled tomatoes").click()
-    await page.get_by_label("How many?").fill("6")
-    await page.get_by_role("button", name="Into the basket").click()
-    await expect(page.get_by_text("It is in your basket.")).to_be_visible()
-    await page.get_by_role("link", name="Shopping", exact=True).click()
-    await page.get_by_label("What do you need?").fill(SHOPPING_LIST)
-    await page.get_by_role("button", name="Who has it?").click()
-    await page.get_by_role("button", name="Put it all into the basket").click()
+    await page.get_by_label("Quantity").fill("6")
+    await page.get_by_role("button", name="Add to cart").click()
+    await expect(page.get_by_text("Added to your cart.")).to_be_visible()
+    await page.get_by_role("link", name="Shopping list", exact=True).click()
+    await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
+    await page.get_by_role("button", name="Find products").click()
+    await page.get_by_role("button", name="Add all to cart").click()
     await expect(page.get_by_text("from 3 shops")).to_be_visible()
 
 
 async def check_out(page: Page) -> None:
-    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Gil Guest")
     await page.get_by_role("button", name=re.compile("Buy now for €")).click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your 3 orders")
@@ -149,11 +149,11 @@ async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: li
     fields = {"state": "ready", "where": "At the till"}
     await corner.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", said=fields)
     await wait_until(lambda: _has_invoice(mill, bytes.fromhex(order_row["thread"])))
-    await page.get_by_role("link", name="Look again").click()
+    await page.get_by_role("link", name="Refresh").click()
     tomatoes = page.get_by_role("region", name="Corner Shop")
     await expect(tomatoes.get_by_text("At the till")).to_be_visible()
-    await tomatoes.get_by_role("button", name="I have it").click()
-    await expect(tomatoes.get_by_text("You have got everything.")).to_be_visible()
+    await tomatoes.get_by_role("button", name="Mark as received").click()
+    await expect(tomatoes.get_by_text("You have received all items.")).to_be_visible()
     await tomatoes.get_by_role("link", name="Invoice").click()
     await expect(page.get_by_text("DE89 3704 0044 0532 0130 00")).to_be_visible()
     await expect(page.get_by_text("Gil Guest")).to_be_visible()
@@ -169,14 +169,14 @@ async def test_member_buys_at_member_price(page: Page, shops: list[RunningNode])
     for price, path in (("€0.99", "/?q=tomatoes"), ("€0.75", f"/login/{link}")):
         await page.goto(mill.url + path)
         if path.startswith("/login"):
-            await page.get_by_role("button", name="Log in with this browser").click()
+            await page.get_by_role("button", name="Log in on this browser").click()
             await page.goto(f"{mill.url}/?q=tomatoes")
         await page.get_by_role("link", name="Peeled tomatoes").click()
         await expect(page.get_by_role("complementary").get_by_text(price, exact=True)).to_be_visible()
     await expect(page.get_by_text("Among neighbours")).to_be_visible()
-    await page.get_by_label("How many?").fill("6")
-    await page.get_by_role("button", name="Into the basket").click()
-    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_label("Quantity").fill("6")
+    await page.get_by_role("button", name="Add to cart").click()
+    await page.get_by_role("button", name="Check out").click()
     await page.get_by_role("button", name="Buy now for €4.50").click()
     await expect(page.get_by_text("accepted", exact=True)).to_be_visible()
     (order_row,) = (await corner.perform(order_operations.list_orders))["orders"]
@@ -203,18 +203,20 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     page = await context.new_page()
     page.set_default_timeout(15_000)
     await fill_cart(page, shipping_network.nodes[0])
-    await page.get_by_label("Town").fill("47.01, 8.3")
-    await page.get_by_role("button", name="Update").last.click()
-    await page.get_by_label("You save").check()
-    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_label("City").fill("47.01, 8.3")
+    await page.get_by_role("button", name="Update cart").last.click()
+    await page.get_by_label("separate deliveries").check()
+    await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Gil Guest")
-    await page.get_by_label("Street and number").fill("Mill Lane 9")
-    await page.get_by_label("Town").fill("Lower Valley")
+    await page.get_by_label("Street address").fill("Mill Lane 9")
+    await page.get_by_label("City").fill("Lower Valley")
     await page.get_by_role("button", name=re.compile("Buy now for €")).click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your 4 orders")
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(2)
-    await expect(page.get_by_text("waits for the shop")).to_be_visible()
-    await expect(page.get_by_text("It is ordered by itself as soon as all other shops have said yes.")).to_be_visible()
+    await expect(page.get_by_text("waiting for the seller")).to_be_visible()
+    await expect(
+        page.get_by_text("This order will be placed automatically once all other sellers have confirmed.")
+    ).to_be_visible()
 
     await shipping_network.start(2)
     await refresh_until_shown(page, re.compile("^accepted$"), 4)
@@ -222,7 +224,7 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     (order_row,) = (await hardware.perform(order_operations.list_orders))["orders"]
     fields = {"state": "ready", "lines": [[0, 1]]}
     await hardware.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", said=fields)
-    await refresh_until_shown(page, re.compile("Parcel 1: ready to be fetched"), 1)
+    await refresh_until_shown(page, re.compile("Shipment 1: ready for pickup"), 1)
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(4)  # one of the two boxes has not shipped yet
     await context.close()
 
@@ -231,7 +233,7 @@ async def refresh_until_shown(page: Page, text: re.Pattern[str], times: int) -> 
     """Refresh the order page until *text* appears *times* times."""
     async with asyncio.timeout(30):
         while await page.get_by_text(text).count() != times:
-            await page.get_by_role("link", name="Look again").click()
+            await page.get_by_role("link", name="Refresh").click()
 
 
 @pytest.mark.parametrize("size", ["phone", "desk", "dark"])
@@ -246,18 +248,18 @@ async def test_cart_and_order_pages_are_accessible(browser: Browser, shops: list
         for summary in await page.locator("summary").all():
             await summary.click()
         assert await accessibility_violations(page) == []
-        assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "it fits"
+        assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "no horizontal overflow"
         await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{size}.png", full_page=True)
 
     await fill_cart(page, shops[0])
     await expect(page.locator("#basket .badge")).to_have_text("3")
     await check_page("basket")
-    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_role("button", name="Check out").click()
     await check_page("checkout")
     await page.go_back()
     await check_out(page)
     await expect(page.locator("#basket .badge")).to_be_hidden()
     await check_page("orders")
-    await page.get_by_role("button", name="Erase my data now").click()
-    await expect(page.get_by_role("heading", level=1)).to_have_text("Your data is erased")
+    await page.get_by_role("button", name="Delete my data now").click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("Your data has been deleted")
     await context.close()

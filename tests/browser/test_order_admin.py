@@ -29,7 +29,7 @@ def market(tmp_path: Path) -> Iterator[OrderEnvironment]:
 async def log_in(page: Page, shop: RunningNode) -> None:
     link = await shop.node.write(sessions.create_login_token, shop.node.context.env)
     await page.goto(f"{shop.url}/login/{link}")
-    await page.get_by_role("button", name="Log in with this browser").click()
+    await page.get_by_role("button", name="Log in on this browser").click()
 
 
 async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: OrderEnvironment) -> None:
@@ -40,22 +40,22 @@ async def test_seller_fulfills_an_order_on_a_phone(browser: Browser, market: Ord
     page.set_default_timeout(15_000)
     async with serve_member(market.net) as shop:
         await log_in(page, shop)
-        await page.get_by_role("link", name="Accept it").click()
+        await page.get_by_role("link", name="Accept order").click()
         await page.get_by_label("Salt").fill("1")
         await page.screenshot(path=SCREENSHOT_DIR / "selling-new-phone.png", full_page=True)
-        await page.get_by_role("button", name="Accept", exact=True).click()
+        await page.get_by_role("button", name="Accept order", exact=True).click()
         await expect(page.get_by_role("heading", level=1)).to_have_text("Order 2027-00001")
         await page.get_by_label("Carrier").first.fill("Cargo bike")
-        await page.get_by_role("button", name="It is on its way").click()
-        await expect(page.get_by_text("Parcel 1 is on its way")).to_be_visible()
+        await page.get_by_role("button", name="Mark as shipped").click()
+        await expect(page.get_by_text("Shipment 1 is on its way")).to_be_visible()
         await page.get_by_label("Your message").fill("It comes before noon.")
         await page.get_by_role("button", name="Send").click()
         await expect(page.get_by_text("It comes before noon.")).to_be_visible()
-        await page.get_by_role("button", name="Complete the order").click()
+        await page.get_by_role("button", name="Complete order").click()
         await expect(page.get_by_text("completed").first).to_be_visible()
         await page.get_by_role("link", name="All orders").click()
-        await page.get_by_role("link", name="Waiting for you").click()
-        await expect(page.get_by_text("Nothing waits for you.")).to_be_visible()
+        await page.get_by_role("link", name="Needs attention").click()
+        await expect(page.get_by_text("No orders need your attention.")).to_be_visible()
     await context.close()
 
 

@@ -113,7 +113,7 @@ async def add_feed(shop: RunningNode, file: Path) -> None:
 async def log_in(page: Page, shop: RunningNode) -> None:
     link = await shop.node.write(sessions.create_login_token, shop.node.context.env)
     await page.goto(f"{shop.url}/login/{link}")
-    await page.get_by_role("button", name="Log in with this browser").click()
+    await page.get_by_role("button", name="Log in on this browser").click()
     await expect(page.get_by_role("heading", name="Anna's Lamps")).to_be_visible()
 
 
@@ -128,10 +128,10 @@ async def test_buyer_searches_compares_and_verifies(page: Page, shop: RunningNod
     await expect(rows).to_have_count(2)
     await expect(rows.first).to_contain_text("57 in stock")  # the offer in stock comes first although it costs more
     await expect(rows.last).to_contain_text("sold out")
-    await page.get_by_role("link", name="See the offer of Anna's Lamps").click()
-    await expect(page.get_by_role("heading", name="Others who sell it")).to_be_visible()
+    await page.get_by_role("link", name="View offer from Anna's Lamps").click()
+    await expect(page.get_by_role("heading", name="Other sellers")).to_be_visible()
     await expect(page.get_by_text("+41 41 000 00 00")).to_be_visible()
-    await page.get_by_role("link", name="Check this offer").click()
+    await page.get_by_role("link", name="Verify this listing").click()
     await expect(page.locator("#verdict")).to_contain_text("is it the right co-op?")
     assert {url.split("/", 3)[2] for url in requested_urls if not url.startswith("data:")} == {shop.url.split("//")[1]}
 
@@ -140,12 +140,12 @@ async def test_search_filters_work_without_javascript(browser: Browser, shop: Ru
     context = await browser.new_context(java_script_enabled=False, viewport=VIEWPORTS["phone"][0])
     page = await context.new_page()
     await page.goto(f"{shop.url}/?q=cable")
-    await page.get_by_text("Narrow the search").click()
+    await page.get_by_text("Filter").click()
     await page.get_by_role("link", name=re.compile("up to|€")).first.click()
     heading = page.get_by_role("heading", level=1)
-    await expect(heading).not_to_have_text("24 offers for “cable”")
-    await page.get_by_role("list", name="Chosen; a click takes it away").get_by_role("link").click()
-    await expect(heading).to_have_text("24 offers for “cable”")
+    await expect(heading).not_to_have_text("24 results for “cable”")
+    await page.get_by_role("list", name="Active filters (select one to remove it)").get_by_role("link").click()
+    await expect(heading).to_have_text("24 results for “cable”")
     await page.get_by_role("link", name="Next →").click()
     await expect(page.get_by_role("main").get_by_role("heading", level=2)).to_have_count(4)
     await context.close()
@@ -159,10 +159,10 @@ async def test_stock_change_is_visible_on_other_nodes(
     page = await context.new_page()
     page.set_default_timeout(15_000)
     await log_in(page, shop)
-    await page.get_by_role("link", name="articles in your shop").click()
-    await page.get_by_role("searchbox", name="Find an article of yours").fill("lamp")
+    await page.get_by_role("link", name="products in your shop").click()
+    await page.get_by_role("searchbox", name="Search your products").fill("lamp")
     await page.keyboard.press("Enter")
-    field = page.get_by_label("How many LED lamp E27, 4 W are there?")
+    field = page.get_by_label("Stock quantity of LED lamp E27, 4 W")
     await expect(field).to_have_value("57")
     await field.fill("3")
     await field.press("Enter")
@@ -180,20 +180,20 @@ async def test_stock_change_is_visible_on_other_nodes(
 
 async def test_member_proposes_and_votes(page: Page, shop: RunningNode, peer_node: RunningNode) -> None:
     await log_in(page, shop)
-    await page.get_by_role("link", name="Propose something").click()
-    await page.get_by_label("What do you propose?").fill("A stand at the fair?")
-    await page.get_by_role("button", name="Propose it to all members").click()
+    await page.get_by_role("link", name="New proposal").click()
+    await page.get_by_label("Title").fill("A stand at the fair?")
+    await page.get_by_role("button", name="Submit proposal").click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("A stand at the fair?")
-    await expect(page.get_by_text("Proposed. The other members see it now.")).to_be_visible()
+    await expect(page.get_by_text("Proposal submitted. It is now visible to the other members.")).to_be_visible()
 
     poll = await shop.perform(governance_operations.create_proposal, title="A van?", window_ms=3_600_000)
     await wait_until_poll_opens(shop, f"/votes/{poll['id']}")
     await page.get_by_role("link", name="My shop").click()
     await page.get_by_role("link", name="Vote on “A van?”").click()
     await page.get_by_label("Yes").check()
-    await page.get_by_label("Why (if you like)").fill("We need one")
+    await page.get_by_label("Reason (optional)").fill("We need one")
     await page.keyboard.press("Enter")
-    await expect(page.get_by_text("Your ballot is on its way.")).to_be_visible()
+    await expect(page.get_by_text("Your ballot has been submitted.")).to_be_visible()
     await expect(page.get_by_text("We need one")).to_be_visible()
 
 
@@ -270,7 +270,7 @@ async def accessibility_violations(page: Page) -> list[str]:
     axe = (resources.files("axe_playwright_python") / "axe.min.js").read_text("utf-8")
     await page.evaluate(f"{axe}; 0")
     results = await page.evaluate("axe.run({resultTypes: ['violations']})")
-    assert len(results["passes"]) > 10, "it has looked"
+    assert len(results["passes"]) > 10, "axe-core ran"
     return [
         f"{violation['id']}: {node['target']} {node.get('failureSummary', '')[:200]}"
         for violation in results["violations"]
@@ -331,8 +331,8 @@ async def test_buyer_location_is_sent_only_with_the_search(browser: Browser, sho
     page.on("request", lambda request: requested_urls.append(request.url))
     await page.goto(f"{shop.url}/?q=lamp")
     await page.get_by_text("Near me").click()
-    assert not any("near=" in url for url in requested_urls), "not before it is pressed"
-    await page.get_by_role("button", name="Use my position").click()
+    assert not any("near=" in url for url in requested_urls), "the location is not sent before the click"
+    await page.get_by_role("button", name="Use my location").click()
     await expect(page.get_by_role("link", name="near you ×")).to_be_visible()
     assert "near=47.030%2C+8.300" in page.url
     assert all(url.startswith(shop.url) for url in requested_urls)

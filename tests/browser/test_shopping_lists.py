@@ -27,16 +27,16 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
 async def plan_route(page: Page, shop: RunningNode) -> None:
     """Navigate from the home page to a plan, changing the selected flour on the way."""
     await page.goto(shop.url)
-    await page.get_by_role("link", name="Or bring your whole shopping list").click()
-    await page.get_by_label("What do you need?").fill(SHOPPING_LIST)
-    await page.get_by_role("button", name="Who has it?").click()
-    await expect(page.get_by_role("heading", level=1)).to_have_text("2 of 3 things found")
-    await page.get_by_text("Choose for 2 kg wheat flour").click()
+    await page.get_by_role("link", name="Shop from a list").click()
+    await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
+    await page.get_by_role("button", name="Find products").click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("2 of 3 items found")
+    await page.get_by_text("Choose products for 2 kg wheat flour").click()
     await page.get_by_label("Wheat flour, 1 kg").uncheck()
-    await page.get_by_role("button", name="Take what is ticked").first.click()
+    await page.get_by_role("button", name="Apply selection").first.click()
     await expect(page.get_by_role("heading", name="Flour, wheat, 500 g")).to_be_visible()
-    await page.get_by_label("Where do you start?").fill("47.005, 8.305")
-    await page.get_by_role("button", name="Plan the way").click()
+    await page.get_by_label("Starting point").fill("47.005, 8.305")
+    await page.get_by_role("button", name="Plan route").click()
     await expect(page.get_by_role("heading", level=1)).to_contain_text("2 stops")
     await expect(page.get_by_text("Flour, wheat, 500 g")).to_be_visible()
 
@@ -45,7 +45,7 @@ async def test_plan_link_opens_on_another_device(browser: Browser, page: Page, s
     requested_urls: list[str] = []
     page.on("request", lambda request: requested_urls.append(request.url))
     await plan_route(page, shop)
-    assert not [url for url in requested_urls if "flour" in url or "eN" in url], "no address says what is on the list"
+    assert not [url for url in requested_urls if "flour" in url or "eN" in url], "no requested URL reveals the list"
 
     phone = await browser.new_page(viewport=VIEWPORTS["phone"][0])
     phone.set_default_timeout(15_000)
@@ -55,7 +55,7 @@ async def test_plan_link_opens_on_another_device(browser: Browser, page: Page, s
     await flour.check()
     await phone.reload()
     await expect(flour).to_be_checked()
-    assert await phone.evaluate("document.documentElement.scrollWidth <= innerWidth"), "it fits on the phone"
+    assert await phone.evaluate("document.documentElement.scrollWidth <= innerWidth"), "no horizontal overflow"
     async with phone.expect_download() as saved:
         await phone.get_by_role("button", name="Route (GPX)").click()
     assert (await saved.value).suggested_filename == "shopping.gpx"
@@ -79,13 +79,13 @@ async def test_list_and_plan_pages_are_accessible(browser: Browser, shop: Runnin
     page = await context.new_page()
     SCREENSHOT_DIR.mkdir(parents=True, exist_ok=True)
     await page.goto(f"{shop.url}/list")
-    await page.get_by_label("What do you need?").fill(SHOPPING_LIST)
-    for name, button in (("matches", "Who has it?"), ("plan", "Plan the way")):
+    await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
+    for name, button in (("matches", "Find products"), ("plan", "Plan route")):
         await page.get_by_role("button", name=button).first.click()
         await expect(page.get_by_role("heading", level=1)).to_contain_text(re.compile("found|stops"))
         for summary in await page.locator("summary").all():
             await summary.click()
         assert await accessibility_violations(page) == []
-        assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "it fits"
+        assert await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "no horizontal overflow"
         await page.screenshot(path=SCREENSHOT_DIR / f"{name}-{size}.png", full_page=True)
     await context.close()

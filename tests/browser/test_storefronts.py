@@ -45,7 +45,7 @@ async def reload_until_shown(page: Page, url: str, text: str) -> None:
         if await page.get_by_text(text).count():
             return
         await page.wait_for_timeout(250)
-    raise AssertionError(f"'{text}' did not come to stand on {url}")
+    raise AssertionError(f"'{text}' did not appear on {url}")
 
 
 async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, network: ShopNetwork) -> None:
@@ -57,25 +57,25 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     # The hardware store licenses all members; the mill grants a license on request.
     await hardware.perform(licenses.grant_license, said={"commission_bp": 2_000})
     await curator.goto(f"{corner.url}/own/shops")
-    await curator.get_by_label("Its name").fill("Good things")
-    await curator.get_by_role("button", name="Open it").click()
+    await curator.get_by_label("Storefront name").fill("Good things")
+    await curator.get_by_role("button", name="Create storefront").click()
     await curator.goto(f"{corner.url}/own/shops/goods?member={ids[0]}&sku=w1")
-    await curator.get_by_role("button", name="Ask for a licence").click()
-    await reload_until_shown(seller, f"{mill.url}/own", "wants to show your goods")
-    await seller.get_by_role("link", name="Answer").click()
-    await seller.get_by_label("It gets, in %").fill("10")
-    await seller.get_by_role("button", name="Allow it").first.click()
-    for member, sku, expected in ((ids[0], "w1", "You get 10 %"), (ids[1], "soap", "You get 20 %")):
+    await curator.get_by_role("button", name="Request license").click()
+    await reload_until_shown(seller, f"{mill.url}/own", "wants to list your products")
+    await seller.get_by_role("link", name="Respond").click()
+    await seller.get_by_label("Commission (%)").fill("10")
+    await seller.get_by_role("button", name="Grant license").first.click()
+    for member, sku, expected in ((ids[0], "w1", "You earn 10 %"), (ids[1], "soap", "You earn 20 %")):
         await reload_until_shown(curator, f"{corner.url}/own/shops/goods?member={member}&sku={sku}", expected)
-        await curator.get_by_role("button", name="Put it in").click()
-        await expect(curator.get_by_text("It stands in your storefront now.")).to_be_visible()
+        await curator.get_by_role("button", name="Add to storefront").click()
+        await expect(curator.get_by_text("Added to your storefront.")).to_be_visible()
 
     # A guest buys both products in one checkout.
     guest = await (await browser.new_context(viewport=VIEWPORTS["phone"][0])).new_page()
     guest.set_default_timeout(15_000)
     for title in ("Wheat flour, 1 kg", "Soft soap, 1 l"):
         await guest.goto(f"{corner.url}/shop/good-things")
-        await guest.get_by_role("button", name=f"Into the basket {title}").click()
+        await guest.get_by_role("button", name=f"Add to cart {title}").click()
     assert not await accessibility_violations(guest)
     await guest.goto(f"{corner.url}/shop/good-things")
     assert not await accessibility_violations(guest)

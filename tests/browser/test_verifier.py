@@ -81,7 +81,7 @@ async def test_buyer_verifies_listing_from_its_page(page: Page, coop: LocalCoop,
     requested_urls: list[str] = []
     page.on("request", lambda request: requested_urls.append(request.url))
     await page.goto(f"{shop.url}/listing/{seller_id(coop)}/rye%2F1%20kg")
-    await page.get_by_role("link", name="Check this offer").click()
+    await page.get_by_role("link", name="Verify this listing").click()
     await expect_verdict(page, "Nearly done: is it the right co-op?")
     assert coop_id(coop) == (await visible_text(page, ".number")).replace(" ", "")
 
@@ -115,7 +115,7 @@ async def test_buyer_verifies_testimonial(page: Page, coop: LocalCoop, shop: Run
         )
     )
     await page.goto(f"{shop.url}/members/{seller_id(coop)}")
-    await page.get_by_role("link", name="Check this reference").click()
+    await page.get_by_role("link", name="Verify this testimonial").click()
     await expect_verdict(page, "Nearly done: is it the right co-op?")
     await page.get_by_role("button", name="It is the same number").click()
     await expect_verdict(page, "This reference is genuine", f"Member {core.member_id.hex()[:12]} has signed this on")

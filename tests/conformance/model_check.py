@@ -90,7 +90,7 @@ def main() -> int:
     """Check every row of the table and return 1 if any result is unexpected."""
     if find_missing_programs():
         print(
-            f"These are needed: {', '.join(find_missing_programs())}. On Debian and Ubuntu: apt install "
+            f"Missing programs: {', '.join(find_missing_programs())}. On Debian and Ubuntu: apt install "
             f"{' '.join(find_missing_programs())}"
         )
         return 1
@@ -98,9 +98,9 @@ def main() -> int:
     for run in read_model_runs():
         actual = check_model(run)
         mismatches += actual.result != run.result
-        note = "" if actual.result == run.result else f"   <- should be: {run.result}"
+        note = "" if actual.result == run.result else f"   <- expected: {run.result}"
         print(f"{run!s:<72}{actual.result:<8}{actual.states:>9} states {actual.seconds:6.1f} s{note}", flush=True)
-    print(f"{mismatches} results are not as told" if mismatches else "All results are as told.")
+    print(f"Unexpected results: {mismatches}" if mismatches else "All results are as expected.")
     return min(mismatches, 1)
 
 

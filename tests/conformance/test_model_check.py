@@ -15,7 +15,7 @@ FAST_RUNS = [run for run in RUNS if run.seconds < 1]
 
 @pytest.mark.skipif(
     bool(model_check.find_missing_programs()),
-    reason=f"this machine lacks {' and '.join(model_check.find_missing_programs())}",
+    reason=f"{' and '.join(model_check.find_missing_programs())} not installed",
 )
 @pytest.mark.parametrize("run", FAST_RUNS, ids=str)
 def test_model_gives_expected_result(run: model_check.ModelRun) -> None:

@@ -34,7 +34,7 @@ class NetworkNamespace:
         self.process.stdin.flush()
         if self.process.stdout.readline() != b"\n":
             self.close()
-            raise PermissionError("this user may not make network namespaces")
+            raise PermissionError("this user is not allowed to create network namespaces")
 
     @property
     def command_prefix(self) -> list[str]:
@@ -132,7 +132,7 @@ def get_skip_reason() -> str | None:
     """Return the reason why namespaces are unavailable, or None if they work."""
     for tool, package in TOOLS.items():
         if shutil.which(tool) is None:
-            return f"network namespaces need '{tool}' of the package {package}"
+            return f"network namespaces require '{tool}' from the {package} package"
     try:
         bridge = VirtualBridge()
         try:

@@ -32,7 +32,7 @@ def wait_until(condition: Callable[[], Any], description: str, seconds: float = 
         if result:
             return result
         if time.monotonic() > deadline:
-            raise AssertionError(f"waited {seconds} s in vain for: {description}")
+            raise AssertionError(f"timed out after {seconds} s waiting for {description}")
         time.sleep(0.05)
 
 
@@ -97,7 +97,7 @@ class ShopProcess:
     def rpc(self, operation: str, **arguments: Any) -> Any:
         """Call an operation on the running node directly, avoiding the cost of a CLI process."""
         node = SocketRpcClient.find(DataDirectory(self.home))
-        assert node is not None, f"{self.home.name} does not run"
+        assert node is not None, f"{self.home.name} is not running"
         return node.call(operation, **arguments)
 
     # Process control
@@ -105,7 +105,7 @@ class ShopProcess:
     def start(self) -> ShopProcess:
         """Start the node and wait until it is up."""
         self.launch()
-        wait_until(self._is_up, f"{self.home.name} to answer")
+        wait_until(self._is_up, f"{self.home.name} to start")
         return self
 
     def launch(self) -> None:
@@ -204,7 +204,7 @@ def start_all(shops: list[ShopProcess]) -> None:
     for shop in shops:
         shop.launch()
     for shop in shops:
-        wait_until(shop._is_up, f"{shop.home.name} to answer")
+        wait_until(shop._is_up, f"{shop.home.name} to start")
 
 
 def create_coop(shops: list[ShopProcess]) -> None:
@@ -226,7 +226,7 @@ def wait_for_sync(shops: list[ShopProcess]) -> None:
         is_complete = all(status["coverage"]["complete"] == status["coverage"]["members"] for status in statuses)
         return is_complete and len({status["frontier"] for status in statuses}) == 1
 
-    wait_until(is_synced, "all nodes to hold the same")
+    wait_until(is_synced, "all nodes to converge")
 
 
 def wait_for_same_roots(shops: list[ShopProcess], members: int) -> dict[str, str]:
@@ -240,7 +240,7 @@ def wait_for_same_roots(shops: list[ShopProcess], members: int) -> dict[str, str
             else None
         )
 
-    roots: dict[str, str] = wait_until(get_common_roots, "all nodes to hold the same")
+    roots: dict[str, str] = wait_until(get_common_roots, "all nodes to converge")
     return roots
 
 

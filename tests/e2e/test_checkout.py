@@ -63,22 +63,22 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     page.set_default_timeout(20_000)
     await page.goto(f"{url}/?q=tomatoes")
     await page.get_by_role("link", name="Peeled tomatoes").click()
-    await page.get_by_label("How many?").fill("6")
-    await page.get_by_role("button", name="Into the basket").click()
+    await page.get_by_label("Quantity").fill("6")
+    await page.get_by_role("button", name="Add to cart").click()
     await page.goto(f"{url}/list")
-    await page.get_by_label("What do you need?").fill(SHOPPING_LIST)
-    await page.get_by_role("button", name="Who has it?").click()
-    await page.get_by_role("button", name="Put it all into the basket").click()
+    await page.get_by_label("Your shopping list").fill(SHOPPING_LIST)
+    await page.get_by_role("button", name="Find products").click()
+    await page.get_by_role("button", name="Add all to cart").click()
     await expect(page.get_by_text("from 3 shops")).to_be_visible()
     for option in await page.get_by_label(re.compile("parcel", re.IGNORECASE)).all():
         await option.check()
-    await page.get_by_label("Town").fill("47.003, 8.3")
-    await page.get_by_role("button", name="Update").last.click()
-    await page.get_by_label(re.compile("wheels fetches it all")).check()
-    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_label("City").fill("47.003, 8.3")
+    await page.get_by_role("button", name="Update cart").last.click()
+    await page.get_by_label(re.compile("one delivery from wheels")).check()
+    await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Gil Guest")
-    await page.get_by_label("Street and number").fill("Mill Lane 3")
-    await page.get_by_label("Postcode").fill("6000")
+    await page.get_by_label("Street address").fill("Mill Lane 3")
+    await page.get_by_label("Postal code").fill("6000")
     await page.locator("#city").fill("Lucerne")
     await page.get_by_role("button", name=re.compile("Buy now for")).click()
     await expect(page.get_by_role("heading", level=1)).to_have_text("Your 4 orders")
@@ -87,7 +87,7 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     corner.start()
     wait_until(
         lambda: list_sales(wheels) and list_sales(wheels)[0]["status"] == "accepted",
-        "the tour to be ordered, last of all",
+        "the delivery to be ordered after all other orders",
     )
     delivery = wheels.rpc("order.show", order=list_sales(wheels)[0]["thread"])
     assert sorted(pickup["member_name"] for pickup in delivery["pickups"]) == ["corner", "hardware", "mill"]
@@ -102,10 +102,10 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
             "link", name="Invoice"
         ).count():  # The invoice message is still in transit.
             await page.reload()
-    await tomatoes.get_by_role("button", name="I have it").first.click()
-    await tomatoes.get_by_role("button", name="I have it").click()
-    await expect(tomatoes.get_by_text("You have got everything.")).to_be_visible()
+    await tomatoes.get_by_role("button", name="Mark as received").first.click()
+    await tomatoes.get_by_role("button", name="Mark as received").click()
+    await expect(tomatoes.get_by_text("You have received all items.")).to_be_visible()
     await tomatoes.get_by_role("link", name="Invoice").click()
     await expect(page.get_by_text("Gil Guest")).to_be_visible()
-    wait_until(lambda: list_sales(corner)[0]["status"] == "received", "the shop to hear that it has come")
+    wait_until(lambda: list_sales(corner)[0]["status"] == "received", "the seller to see the order as received")
     assert corner.rpc("stock.show", sku="a0")["quantity"] == "44"

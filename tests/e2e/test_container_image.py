@@ -115,7 +115,7 @@ def node(image: ContainerRecipe, tmp_path: Path) -> Iterator[tuple[str, dict[str
         command = [program, *json.loads(image.get_instruction("CMD"))]
         process = subprocess.Popen(command, env=environment, cwd=tmp_path, stdout=log, stderr=log)
     try:
-        wait_until(lambda: b"is running" in (tmp_path / "log.txt").read_bytes(), "the node to run")
+        wait_until(lambda: b"is running" in (tmp_path / "log.txt").read_bytes(), "the node to start")
         yield f"http://127.0.0.1:{port}", environment
     finally:
         process.terminate()

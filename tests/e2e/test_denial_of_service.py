@@ -14,6 +14,6 @@ from tests.faults.attacks import MAX_EXTRA_MB, run_attacks
 
 @pytest.mark.long
 def test_buyers_are_served_during_attack(tmp_path: Path) -> None:
-    names = ("one client floods", "1,000 slow bodies")
+    names = ("single-client flood", "1,000 slow request bodies")
     results = run_attacks(tmp_path, names, seconds=1, seed=0)
     assert [result.name for result in results if result.failed or result.extra_mb > MAX_EXTRA_MB] == []

@@ -21,7 +21,7 @@ def test_repair_recovers_chain_and_all_catalogs(tmp_path: Path) -> None:
         before = wait_for_same_roots([anna, bert], 2)
         report = anna.cli_json("doctor")
         assert report["healthy"], report
-        assert "clock" in {finding["about"] for finding in report["findings"]}, "bert was asked what time it is"
+        assert "clock" in {finding["about"] for finding in report["findings"]}, "the clock was not compared with a peer"
         anna.stop()
         with sqlite3.connect(anna.home / "node.db") as database:
             for table in ("page", "state", "chunk_body"):

@@ -101,7 +101,7 @@ def test_all_bytes_arrive_once_and_in_order(network: ProxyNetwork, echo: EchoSer
         assert network.list_connections() == [("client", "echo")]
     assert hashlib.sha256(received).digest() == hashlib.sha256(data).digest()
     assert (network.stalls > 0) is (weather.loss > 0)
-    wait_until(lambda: not network.list_connections(), "the end of one side to end the other")
+    wait_until(lambda: not network.list_connections(), "the close to propagate to the other side")
 
 
 def test_latency_and_bandwidth_limits_apply(network: ProxyNetwork, echo: EchoServer) -> None:
@@ -151,7 +151,7 @@ def test_blackhole_delivers_held_data_after_healing(network: ProxyNetwork, echo:
         network.partition(["echo"], ["client"], PartitionMode.BLACKHOLE)
         sock.sendall(b"into the dark")
         with connect(url) as late:
-            wait_until(lambda: network.blackholed >= 2, "both to meet the wall")
+            wait_until(lambda: network.blackholed >= 2, "both connections to be blackholed")
             assert echo.received == 4
             network.heal()
             assert receive_exactly(sock, 13) == b"into the dark"

@@ -25,5 +25,5 @@ def test_node_recovers_from_file_size_limit(tmp_path: Path) -> None:
 def test_node_recovers_from_full_disk(tmp_path: Path) -> None:
     with mount_tmpfs(tmp_path / "anna") as is_mounted:
         if not is_mounted:
-            pytest.skip("kernel: no small disk can be mounted here")
+            pytest.skip("kernel: cannot mount a tmpfs here")
         run_full_disk_scenario(tmp_path, fill_disk, free_disk, with_restart=True)

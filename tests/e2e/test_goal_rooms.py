@@ -71,37 +71,37 @@ async def agree_on_goal(page: Page, room: str, sellers: list[ShopProcess]) -> No
     """Have the bakery propose a metric for the goal and the sellers agree to it."""
     goal = page.locator("#goal")
     await goal.get_by_text("Propose a change").click()
-    await goal.get_by_label("What is measured").first.fill("Energy")
+    await goal.get_by_label("Metric").first.fill("Energy")
     await goal.get_by_label("Unit").first.fill("kWh")
-    await goal.get_by_label("Now").first.fill("5200")
-    await goal.get_by_label("Goal", exact=True).first.fill("2600")
-    await goal.get_by_role("button", name="Propose and sign it").click()
+    await goal.get_by_label("Current").first.fill("5200")
+    await goal.get_by_label("Target", exact=True).first.fill("2600")
+    await goal.get_by_role("button", name="Propose and approve").click()
     for shop in sellers:
         wait_until(
             lambda shop=shop: any(proposal["measures"] for proposal in get_room(shop, room).get("proposals", ())),  # type: ignore[misc]
-            f"{shop.home.name} to read the goal",
+            f"{shop.home.name} to receive the goal",
         )
         do_action(shop, room, "agree")
 
 
 async def buy_plan_items(page: Page, room_url: str) -> None:
     """Have the bakery buy the plan's items from two sellers and link both orders to the plan."""
-    await page.get_by_text("Add a task").click()
-    await page.get_by_label("What is to be done?").fill("Mount it all")
-    await page.get_by_label("What has to be bought for it?").fill("1 solar panel 430 W\n1 heat pump for hot water")
+    await page.get_by_text("Add task").click()
+    await page.get_by_label("Task").fill("Mount it all")
+    await page.get_by_label("Items to buy").fill("1 solar panel 430 W\n1 heat pump for hot water")
     await page.locator("#task").get_by_role("button", name="Save").click()
-    await page.get_by_role("button", name="Buy what the plan needs").click()
-    await page.get_by_role("button", name="Put it all into the basket").click()
-    await page.get_by_role("button", name="Go on to order").click()
+    await page.get_by_role("button", name="Find products for this plan").click()
+    await page.get_by_role("button", name="Add all to cart").click()
+    await page.get_by_role("button", name="Check out").click()
     await page.get_by_label("Name", exact=True).fill("Bea Baker")
     await page.get_by_role("button", name="Buy now").click()
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(2)
     await page.goto(room_url)
-    await page.get_by_text("Show an order in the plan").click()
+    await page.get_by_text("Link an order to the plan").click()
     for title, _ in GOODS.values():
         await page.get_by_label(title).check()
-    await page.get_by_label("What is it for?").select_option("Mount it all")
-    await page.get_by_role("button", name="Show it").click()
+    await page.get_by_label("Related task").select_option("Mount it all")
+    await page.get_by_role("button", name="Link order").click()
     await expect(page.locator("#plan").get_by_text("Ordered:")).to_have_count(2)
 
 
@@ -117,25 +117,25 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     page = await browser.new_page()
     page.set_default_timeout(20_000)
     await page.goto(bakery.rpc("login")["urls"][0])
-    await page.get_by_role("button", name="Log in with this browser").click()
+    await page.get_by_role("button", name="Log in on this browser").click()
     url = bakery.rpc("status")["url"]
     await page.goto(f"{url}/wanted")
     await page.get_by_label("What are you looking for?").fill("less energy")
-    await page.get_by_label("What for?").fill("Halve the energy bill of our ovens")
-    await page.get_by_role("button", name="Tell all members").click()
+    await page.get_by_label("Purpose").fill("Halve the energy bill of our ovens")
+    await page.get_by_role("button", name="Post request").click()
     await expect(page.get_by_text("Halve the energy bill")).to_be_visible()
     wait_for_sync(shops)
     member = bakery.rpc("status")["member"]
     for shop, kind in ((solar, "offer"), (heat, "goal"), (adviser, "help")):
         shop.rpc("wanted.answer", member=member, wish="less energy", text=f"{shop.home.name} can", kind=kind)
-    wait_until(lambda: len(bakery.rpc("wanted.answers")["answers"]) == 3, "three answers")
+    wait_until(lambda: len(bakery.rpc("wanted.answers")["answers"]) == 3, "three responses")
     for shop in (solar, heat, adviser):
         await page.goto(f"{url}/own/wanted")
-        await page.get_by_role("button", name=f"Go on together {shop.home.name}").click()
+        await page.get_by_role("button", name=f"Accept response {shop.home.name}").click()
     room_url = page.url
     room = room_url.rpartition("/")[2]
     await agree_on_goal(page, room, [solar, heat])
-    wait_until(lambda: get_room(bakery, room)["terms"], "all to have signed")
+    wait_until(lambda: get_room(bakery, room)["terms"], "everyone to have signed")
     assert {entry["name"]: entry["role"] for entry in get_room(bakery, room)["people"]} == {
         "bakery": "buyer",
         "solar": "seller",
@@ -148,8 +148,8 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     both = next(entry["key"] for entry in wait_for_items(bakery, room, "scenarios", 2) if entry["name"] == "Both")
     await page.goto(room_url)
     await page.locator(f"[id='choose{both}'] summary").click()
-    await page.locator(f"[id='choose{both}']").get_by_role("button", name="Choose it").click()
-    await expect(page.get_by_role("columnheader", name="Both")).to_contain_text("chosen")
+    await page.locator(f"[id='choose{both}']").get_by_role("button", name="Select scenario").click()
+    await expect(page.get_by_role("columnheader", name="Both")).to_contain_text("selected")
     await buy_plan_items(page, room_url)
     await page.get_by_label("Your message").fill(CANARY)
     await page.get_by_role("button", name="Send", exact=True).click()
@@ -161,7 +161,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
         do_action(shop, room, "take", key=next(entry["key"] for entry in promises if entry["is_mine"]))
     wait_until(
         lambda: [entry["taken"] for entry in get_room(bakery, room)["promises"]] == ["yes"] * 2,
-        "both promises to be taken",
+        "both commitments to be accepted",
     )
 
     heat.stop()
@@ -169,26 +169,26 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     for months, value in ((3, "4300"), (2, "3100")):
         do_action(bakery, room, "reading", value=value, on=f"{now - timedelta(days=30 * months):%Y-%m-%d}")
     await page.goto(room_url)
-    await page.get_by_text("How does it stand now?").click()
+    await page.get_by_text("Add check-in").click()
     await page.get_by_label("Value", exact=True).fill("2550")
     await page.locator("#reading").get_by_role("button", name="Save").click()
-    await expect(page.get_by_text("measured 3 times")).to_be_visible()
+    await expect(page.get_by_text("3 check-ins")).to_be_visible()
     heat.start()
     wait_until(
         lambda: [len(entry["readings"]) for entry in get_room(heat, room)["measures"]] == [3],
         "heat to have all check-ins",
     )
 
-    await page.get_by_text("Say how it has ended", exact=True).click()
+    await page.get_by_text("Record the outcome", exact=True).click()
     await page.get_by_label("Yes", exact=True).check()
-    await page.get_by_label("Why? A word helps").fill("The bill is half of what it was.")
-    await page.get_by_role("button", name="Close it").click()
-    await page.locator("summary", has_text="Let it be shown solar").click()
-    await page.get_by_label("Your own words").first.fill("They came when it snowed.")
-    await page.get_by_role("button", name="Sign it").first.click()
-    await expect(page.get_by_text("signed", exact=True)).to_be_visible()
+    await page.get_by_label("Explain the outcome").fill("The bill is half of what it was.")
+    await page.get_by_role("button", name="Close goal").click()
+    await page.locator("summary", has_text="Write testimonial solar").click()
+    await page.get_by_label("Comment (optional)").first.fill("They came when it snowed.")
+    await page.get_by_role("button", name="Submit testimonial").first.click()
+    await expect(page.get_by_text("submitted", exact=True)).to_be_visible()
 
-    wait_until(lambda: solar.rpc("reference.list")["references"], "solar to have the reference")
+    wait_until(lambda: solar.rpc("reference.list")["references"], "solar to have the testimonial")
     testimonial = solar.rpc("reference.publish", room=room)["reference"]
     wait_for_sync(shops)
     await page.goto(f"{other.rpc('status')['url']}/members/{testimonial['member']}")

@@ -65,7 +65,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     pass_proposal(shops, effect={"what": "rule", "decision": "expulsion", "rule": rule})
     accused, others = shops[7], shops[:7]
     expulsion = pass_proposal(others, effect={"what": "expel", "member": ids["h"]})
-    wait_until(lambda: get_proposal_state(accused, expulsion) == "carried", "the accused to know")
+    wait_until(lambda: get_proposal_state(accused, expulsion) == "carried", "the accused to see the result")
     appeal = open_proposal(accused, shops, effect={"what": "appeal", "poll": expulsion})
     for shop in others:
         shop.rpc("vote.cast", proposal=appeal, choice="yes")

@@ -29,12 +29,12 @@ def test_group_buy_is_ordered_once_full(start_shop: Callable[[str], ShopProcess]
     wait_for_relays(shops, 3)
     wait_for_sync(shops)
     bert.rpc("pool.open", member=anna.rpc("status")["member"], sku="oil", title="Bottle", pieces=12, most=12, own=3)
-    wait_until(lambda: all(get_group_buy_state(shop) == "open" for shop in shops), "all members to see the pool")
+    wait_until(lambda: all(get_group_buy_state(shop) == "open" for shop in shops), "all members to see the group buy")
 
     anna.stop()
     for shop in others:
         shop.rpc("pool.join", pool="bottle", pieces=BOTTLES[shop.home.name])
-    wait_until(lambda: all(get_group_buy_state(shop) == "buying" for shop in others), "the pool to be full")
+    wait_until(lambda: all(get_group_buy_state(shop) == "buying" for shop in others), "the group buy to be full")
     bert.kill()
     bert.start()
     anna.start()

@@ -90,7 +90,7 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the hosted seller to be admitted")
     browser.open("/at/mill/own/stock/article")
     browser.submit_form("/own/stock/article", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
-    (jug,) = wait_until(lambda: search_listings(other, "jug"), "the other member to hear of the jug")
+    (jug,) = wait_until(lambda: search_listings(other, "jug"), "the other member to receive the jug")
     assert jug["member"] == tenant["member"]
     assert jug["member_name"] == "Mill Street Pottery"
     (row,) = host.cli_json("host", "list")["sellers"]
@@ -107,8 +107,8 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     imported = other.cli_json("host", "unpack", str(file), "pottery", "--code", code)
     assert imported["member"] == tenant["member"]
     hosted = ShopProcess(other.home / "hosted" / "pottery")
-    wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the seller to go on at its new host's")
-    assert browser.open(imported["url"]), "its pages are at the new host's"
+    wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the seller to resume on the new host")
+    assert browser.open(imported["url"]), "the new host does not serve the admin pages"
     file = tmp_path / "pottery.coopnode"
     code = other.cli_json("host", "pack", "pottery", str(file))["code"]
 
@@ -117,11 +117,11 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     self_hosted.write_settings(discovery="false")
     try:
         self_hosted.start()
-        wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to go on at home")
+        wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to resume on their own node")
         assert self_hosted.rpc("status")["member"] == tenant["member"]
         self_hosted.cli("stock", "add", "P2", "Green jug", "--price", "19.50")
-        wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to hear of the second jug")
-        assert self_hosted.rpc("status")["own_head"]["epoch"] == epoch + 2, "each move is a new beginning"
+        wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to receive the second jug")
+        assert self_hosted.rpc("status")["own_head"]["epoch"] == epoch + 2, "each migration must start a new epoch"
         host.stop()
         host.start()
         assert host.cli_json("host", "list")["sellers"][0]["standing"] == "moved"
@@ -142,9 +142,9 @@ def test_hosted_seller_exports_shop_without_help_from_host(
     hosted.rpc("stock.add", sku="P1", listing={"title": "Blue jug"})
 
     host.kill()
-    wait_until(lambda: not is_running(hosted), "the seller's node to end with its host's")
+    wait_until(lambda: not is_running(hosted), "the tenant node to exit with its host")
     host.start()
-    wait_until(lambda: is_running(hosted), "the seller's node to come back with it")
+    wait_until(lambda: is_running(hosted), "the tenant node to restart with its host")
     browser = FormClient()
     browser.open(host.cli_json("host", "login", "mill")["url"])
     browser.submit_form("/login")
@@ -156,21 +156,21 @@ def test_hosted_seller_exports_shop_without_help_from_host(
     self_hosted = ShopProcess(tmp_path / "own")
     self_hosted.cli("init", "--from", str(file), "--code", form["code"], "--port", "0")
     self_hosted.write_settings(discovery="false")
-    wait_until(lambda: is_running(hosted), "the seller's node to go on at its host's")
+    wait_until(lambda: is_running(hosted), "the tenant node to resume on its host")
     hosted.rpc("stock.add", sku="P2", listing={"title": "Green jug"})
-    wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to hear of the second jug")
+    wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to receive the second jug")
     browser.open("/at/mill/own/move")
     with pytest.raises(urllib.error.HTTPError, match="410"):
         browser.submit_form("/own/move/close")
     try:
         self_hosted.start()
-        wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to go on at home")
+        wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to resume on their own node")
         assert self_hosted.rpc("status")["member"] == tenant["member"]
         assert [listing["sku"] for listing in self_hosted.rpc("stock.list")["articles"]] == ["P1", "P2"], (
-            "also what came after the copy"
+            "changes after the export must be recovered"
         )
         self_hosted.cli("stock", "add", "P3", "Red jug")
-        wait_until(lambda: len(search_listings(other, "jug")) == 3, "the other member to hear of the third jug")
+        wait_until(lambda: len(search_listings(other, "jug")) == 3, "the other member to receive the third jug")
     finally:
         self_hosted.kill()
 

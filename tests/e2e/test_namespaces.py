@@ -69,7 +69,7 @@ def test_drop_rules_lose_packets(bridge: VirtualBridge) -> None:
         return int(words[words.index("received,") - 1])
 
     if subprocess.run(["which", "ping"], capture_output=True, check=False).returncode != 0:
-        pytest.skip("network namespaces are looked at with 'ping' of the package iputils-ping")
+        pytest.skip("requires 'ping' from the iputils-ping package")
     assert count_ping_replies(20) == 20
     assert receiver.count_dropped() == 0
     receiver.drop_one_in(2)
@@ -124,14 +124,14 @@ def test_three_hosts_converge_after_packet_loss_and_partition(start_on_hosts: St
         add_listing(shop, "meanwhile")
     wait_until(
         lambda: [count_search_results(shop, "meanwhile") for shop in shops] == [2, 2, 1],
-        "both sides to go on for themselves",
+        "each side to make progress on its own",
     )
     for host in hosts:
         host.clear_rules()
         host.drop_one_in(20)
     wait_for_sync(shops)
     for shop in shops:
-        wait_until(lambda shop=shop: count_search_results(shop, "meanwhile") == 3, "all articles")  # type: ignore[misc]
+        wait_until(lambda shop=shop: count_search_results(shop, "meanwhile") == 3, "all listings")  # type: ignore[misc]
     assert_no_misbehavior(shops)
 
 

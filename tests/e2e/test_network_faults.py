@@ -58,7 +58,7 @@ def test_ten_nodes_converge_after_partition_on_lossy_links(
     for shop in shops:
         own = [5, 0] if shop in left else [0, 5]
         wait_until(lambda shop=shop, own=own: count_votes(shop, proposal) == own, "the ballots of this side")  # type: ignore[misc]
-        wait_until(lambda shop=shop: count_search_results(shop, "first") == 5, "the articles of this side")  # type: ignore[misc]
+        wait_until(lambda shop=shop: count_search_results(shop, "first") == 5, "the listings of this side")  # type: ignore[misc]
     add_listing(left[0], "second")
     add_listing(right[0], "second")
     network.heal()
@@ -67,7 +67,7 @@ def test_ten_nodes_converge_after_partition_on_lossy_links(
         assert count_votes(shop, proposal) == [5, 5]
         wait_until(
             lambda shop=shop: (count_search_results(shop, "first"), count_search_results(shop, "second")) == (10, 2),
-            "all articles",
+            "all listings",
         )  # type: ignore[misc]
     assert network.stalls > 0
     assert_no_misbehavior(shops)
@@ -89,7 +89,7 @@ def assert_full_participation(shops: list[ShopProcess], hidden: list[ShopProcess
     for shop in shops:
         assert count_votes(shop, proposal) == [len(hidden), len(shops) - len(hidden)]
         wait_until(
-            lambda shop=shop: count_search_results(shop, "bicycle") == len(shops), "all articles to be searchable"
+            lambda shop=shop: count_search_results(shop, "bicycle") == len(shops), "all listings to be searchable"
         )  # type: ignore[misc]
     assert_no_misbehavior(shops)
 

@@ -28,7 +28,7 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
     member, file = old.get_status()["member"], tmp_path / "anna.backup"
     old.cli("backup", str(file))
     old.cli("stock", "add", "LATE-1", "Sold since the backup")
-    wait_until(lambda: bert.get("/api/v1/listings?q=backup")["total"] == 1, "the last article to arrive")
+    wait_until(lambda: bert.get("/api/v1/listings?q=backup")["total"] == 1, "the latest listing to arrive")
     old.stop()
     cora.stop()  # Offline during Anna's move.
 
@@ -37,27 +37,29 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
         new.cli("restore", str(file), str(new.home))
         new.write_settings(port=str(find_free_port()))
         new.start()
-        wait_until(lambda: bert.url in str(new.rpc("peers")["peers"]), "it to find Bert")
-        assert new.get_status()["publishing"] == "waiting", "what it said last is for the others to say"
+        wait_until(lambda: bert.url in str(new.rpc("peers")["peers"]), "the moved node to find Bert")
+        assert new.get_status()["publishing"] == "waiting", "must not publish before hearing from all peers"
         cora.start()
         wait_until(lambda: new.get_status()["publishing"] == "ready", "the moved node to be ready")
-        wait_until(lambda: new.get("/api/v1/listings?q=backup")["total"] == 1, "what was said since the backup")
+        wait_until(
+            lambda: new.get("/api/v1/listings?q=backup")["total"] == 1, "changes since the backup to be recovered"
+        )
         wait_until(lambda: _get_endpoints(bert, member) == [new.url], "Bert to know the new address")
-        wait_until(lambda: _get_endpoints(cora, member) == [new.url], "Cora to hear of it")
+        wait_until(lambda: _get_endpoints(cora, member) == [new.url], "Cora to know the new address")
         new.cli("stock", "set", "S000003", "99")
         shops = [new, bert, cora]
         wait_for_same_roots(shops, 3)
 
         old.start()  # Started by mistake.
         for twin in (old, new):
-            wait_until(lambda twin=twin: twin.status()["publishing"] == "halted", "the twins to be told")  # type: ignore[misc]
+            wait_until(lambda twin=twin: twin.status()["publishing"] == "halted", "both duplicates to halt")  # type: ignore[misc]
         stderr = old.try_cli("status").stderr
         assert "another node" in stderr
-        assert "say `coopnode takeover` to the other" in stderr
+        assert "run `coopnode takeover` on the other" in stderr
         old.stop()
         new.cli("takeover")
         new.cli("stock", "set", "S000003", "98")
-        wait_until(lambda: _get_quantity(cora, member) == "98", "Anna to go on at the new place")
+        wait_until(lambda: _get_quantity(cora, member) == "98", "Anna to resume publishing from the new node")
     finally:
         new.kill()
 

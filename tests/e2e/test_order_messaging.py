@@ -72,11 +72,12 @@ def test_order_reaches_offline_seller_and_survives_buyer_crash(
     seller.stop()
     order = place_order(buyer, member, quantity=3)
     wait_until(
-        lambda: any(message["relayed"] for message in get_order(buyer, order)["outgoing"]), "a relay to keep the letter"
+        lambda: any(message["relayed"] for message in get_order(buyer, order)["outgoing"]),
+        "a relay to store the message",
     )
     buyer.kill()
     seller.start()
-    wait_until(lambda: get_order(seller, order).get("status") == "quoted", "the owner to have got it, and answered")
+    wait_until(lambda: get_order(seller, order).get("status") == "quoted", "the seller to send a quote")
     seller.kill()
     buyer.start()
     seller.start()
@@ -128,7 +129,8 @@ def test_buyer_restored_from_old_copy_recovers_orders(start_shop: Callable[[str]
     order = place_order(buyer, seller.rpc("status")["member"], quantity=4)
     wait_for_order_sync(buyer, seller, order)
     wait_until(
-        lambda: buyer.query_count("SELECT count(*) FROM meta WHERE name = 'letters counted'"), "the letters to count"
+        lambda: buyer.query_count("SELECT count(*) FROM meta WHERE name = 'letters counted'"),
+        "the message count to be recorded",
     )
     for shop in (seller, third):
         shop.cli("sync")  # Normally runs every 30 seconds.

@@ -40,15 +40,16 @@ def test_full_scoped_and_light_replicas(start_shop: StartShop, tmp_path: Path) -
     birch.kill()  # Possibly during trie sync.
     birch.start()
 
-    wait_until(lambda: have_same_frontier(shops), "all to have heard the same")
-    wait_until(lambda: get_coverage(ash, members["cedar"]) == (1_502, [], True), "everything at the full node")
+    wait_until(lambda: have_same_frontier(shops), "all frontiers to match")
+    wait_until(lambda: get_coverage(ash, members["cedar"]) == (1_502, [], True), "the full replica to have everything")
     wait_until(
-        lambda: get_coverage(birch, members["ash"]) == (1_500, ["stock"], True), "ash's listings at the scoped one"
+        lambda: get_coverage(birch, members["ash"]) == (1_500, ["stock"], True),
+        "the scoped replica to have ash's listings",
     )
     assert get_coverage(birch, members["cedar"])[0] == 0
     assert get_coverage(cedar, members["ash"]) == (0, [], False)
-    assert "Keeps: a part (replica = scoped): members ash; collections listing." in birch.cli("status")
-    assert "Keeps: heads only" in cedar.cli("status")
+    assert "Replica: scoped: members ash; collections listing." in birch.cli("status")
+    assert "Replica: light (heads only" in cedar.cli("status")
     assert sorted(entry["replica"] for entry in ash.cli_json("peers")["peers"]) == ["light", "scoped"]
     size_query = "SELECT sum(length(body)) FROM chunk_body"
     assert 2 * cedar.query_count(size_query) < ash.query_count(size_query)
@@ -58,7 +59,7 @@ def test_full_scoped_and_light_replicas(start_shop: StartShop, tmp_path: Path) -
     for shop in (birch, cedar):
         results: Any = wait_until(
             lambda shop=shop: (response := shop.get("/api/v1/listings?q=oak&limit=5"))["passed_on"] and response,  # type: ignore[misc]
-            "an answer from elsewhere",
+            "a forwarded response",
         )
         assert (results["total"], len(results["listings"]), results["passed_on"]["name"]) == (4_503, 5, "ash")
         assert all(entry["proved"] for entry in results["listings"])
@@ -72,10 +73,12 @@ def test_full_scoped_and_light_replicas(start_shop: StartShop, tmp_path: Path) -
     ash.stop()
     response = birch.get("/api/v1/listings?q=oak")
     assert response["passed_on"] is None
-    assert "keeps only a part of the catalogues" in response["note"]
+    assert "stores only some of the catalogs" in response["note"]
     entry = birch.get(f"/api/v1/listings/{ash_id}/S000003")
-    assert (entry["title"], entry["stock"]) == ("Article 3 of oak", []), "its listing is here, its stock is not"
-    assert entry["note"] == "Only a part of this member's catalogue is kept here: this is it."
+    assert (entry["title"], entry["stock"]) == ("Article 3 of oak", []), (
+        "the listing is replicated but its stock is not"
+    )
+    assert entry["note"] == "Only part of this seller's catalog is available here, so some details may be missing."
 
     # Switching back to a full replica fetches everything.
     ash.start()
@@ -83,6 +86,6 @@ def test_full_scoped_and_light_replicas(start_shop: StartShop, tmp_path: Path) -
     birch.stop()
     birch.write_settings(replica='"full"', replica_members="[]", replica_collections="[]")
     birch.start()
-    wait_until(lambda: get_coverage(birch, members["cedar"]) == (1_502, [], True), "everything at birch")
+    wait_until(lambda: get_coverage(birch, members["cedar"]) == (1_502, [], True), "birch to have everything")
     for shop in shops:
         shop.stop()

@@ -58,7 +58,7 @@ def test_five_nodes_agree_on_catalogs_and_tally(start_shop: StartShop, tmp_path:
             lambda shop=shop: (
                 count_yes_no(current := shop.get(f"/api/v1/proposals/{proposal}")["tally"]) == [4, 0] and current
             ),  # type: ignore[misc]
-            "the count to be the same",
+            "the tallies to match",
         )
         assert (tally["voters"], tally["abstain"], tally["entitled"]) == (5, 1, 5)
     for shop in shops:
@@ -70,9 +70,9 @@ def test_offline_sellers_listings_are_served_by_peers(start_shop: StartShop, tmp
     create_coop_with_cli(shops)
     shops[2].cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 30)))
     seller = shops[2].get_status()["member"]
-    wait_until(lambda: seller in shops[0].get_state_roots(), "the catalogue to arrive")
+    wait_until(lambda: seller in shops[0].get_state_roots(), "the catalog to arrive")
     shops[2].stop()
-    wait_until(lambda: shops[0].get("/api/v1/listings?q=oak")["total"] == 30, "it to be searchable")
+    wait_until(lambda: shops[0].get("/api/v1/listings?q=oak")["total"] == 30, "the listings to be searchable")
     listing = shops[0].get(f"/api/v1/listings/{seller}/S000007")
     assert listing["title"] == "Article 7 of oak"
     assert listing["age_s"] >= 0
@@ -86,7 +86,7 @@ def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> 
     stock = write_stock_csv(tmp_path / "large.csv", 30_000)
     command = [sys.executable, "-m", "coopnode", "--home", str(victim.home), "stock", "import", str(stock)]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as import_process:
-        wait_until(lambda: victim.query_count("SELECT count(*) FROM draft") > 2_000, "the import to be under way")
+        wait_until(lambda: victim.query_count("SELECT count(*) FROM draft") > 2_000, "the import to be in progress")
         victim.kill()
         assert import_process.wait(60) != 0
     victim.start()
@@ -95,7 +95,7 @@ def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> 
     victim.cli("stock", "import", str(stock))
     assert victim.cli_json("stock", "list", "--limit", "1")["total"] == 30_000
     member = victim.get_status()["member"]
-    wait_until(lambda: all(shop.get_state_roots().get(member) for shop in shops), "the catalogue to arrive everywhere")
+    wait_until(lambda: all(shop.get_state_roots().get(member) for shop in shops), "the catalog to reach all nodes")
     assert len({shop.get_state_roots()[member] for shop in shops}) == 1
 
 
@@ -112,7 +112,7 @@ def test_sync_resumes_after_kill(start_shop: StartShop, tmp_path: Path) -> None:
             follower.query_count("SELECT count(*) FROM chunk") > 20
             or follower.query_count("SELECT count(*) FROM stream WHERE head IS NOT NULL")
         ),
-        "the walk to be under way",
+        "trie sync to be in progress",
     )
     follower.kill()
     before = follower.query_count("SELECT count(*) FROM chunk")
@@ -120,10 +120,11 @@ def test_sync_resumes_after_kill(start_shop: StartShop, tmp_path: Path) -> None:
     follower.start()
     member = author.get_status()["member"]
     wait_until(
-        lambda: follower.get_state_roots().get(member) == author.get_state_roots()[member], "the catalogue to be whole"
+        lambda: follower.get_state_roots().get(member) == author.get_state_roots()[member], "the catalog to be complete"
     )
     wait_until(
-        lambda: follower.get("/api/v1/listings?q=oak")["total"] == 120_000 // 2, "all of it to be searchable once"
+        lambda: follower.get("/api/v1/listings?q=oak")["total"] == 120_000 // 2,
+        "each listing to be indexed exactly once",
     )
     assert follower.query_count("SELECT count(*) FROM chunk WHERE staged = 1") == 0
 
@@ -135,12 +136,12 @@ def test_node_restored_from_old_copy_publishes_without_fork(start_shop: StartSho
     victim = shops[2]
     victim.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 10)))
     member = victim.get_status()["member"]
-    wait_until(lambda: shops[0].get_state_roots().get(member), "the catalogue to arrive")
+    wait_until(lambda: shops[0].get_state_roots().get(member), "the catalog to arrive")
     victim.stop()
     shutil.copytree(victim.home, tmp_path / "backup")  # Includes the high-water mark.
     victim.start()
     victim.cli("stock", "add", "NEW-1", "Sold since the backup")
-    wait_until(lambda: shops[0].get("/api/v1/listings?q=backup")["total"] == 1, "the new article to arrive")
+    wait_until(lambda: shops[0].get("/api/v1/listings?q=backup")["total"] == 1, "the new listing to arrive")
     epoch_before = victim.get_status()["own_head"]["epoch"]
     victim.kill()
     shutil.rmtree(victim.home)
@@ -151,7 +152,8 @@ def test_node_restored_from_old_copy_publishes_without_fork(start_shop: StartSho
     assert victim.get_status()["own_head"]["epoch"] == epoch_before + 1
     victim.cli("stock", "set", "S000001", "99")
     wait_until(
-        lambda: shops[0].get(f"/api/v1/listings/{member}/S000001")["stock"][0]["quantity"] == "99", "news to arrive"
+        lambda: shops[0].get(f"/api/v1/listings/{member}/S000001")["stock"][0]["quantity"] == "99",
+        "the update to arrive",
     )
     # Nothing that a peer had is lost, and no node has seen two heads with the same version.
     assert victim.get(f"/api/v1/listings/{member}/NEW-1")["title"] == "Sold since the backup"
@@ -166,7 +168,7 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
     original = shops[2]
     original.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 5)))
     member = original.get_status()["member"]
-    wait_until(lambda: shops[0].get_state_roots().get(member), "the catalogue to arrive")
+    wait_until(lambda: shops[0].get_state_roots().get(member), "the catalog to arrive")
     original.stop()
     duplicate = ShopProcess(tmp_path / "twin")
     shutil.copytree(original.home, duplicate.home)
@@ -175,7 +177,7 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
     duplicate.start()
     try:
         wait_until(lambda: original.get_status()["publishing"] == "halted", "the original to halt")
-        wait_until(lambda: duplicate.get_status()["publishing"] == "halted", "the twin to halt")
+        wait_until(lambda: duplicate.get_status()["publishing"] == "halted", "the duplicate to halt")
         result = original.try_cli("vote", "propose", "May I?")
         assert result.returncode == 1
         assert "takeover" in result.stderr
@@ -183,10 +185,10 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
     finally:
         duplicate.kill()
     original.cli("takeover")
-    wait_until(lambda: original.get_status()["publishing"] == "ready", "the original to go on")
+    wait_until(lambda: original.get_status()["publishing"] == "ready", "the original to resume")
     wait_until(
         lambda: shops[0].get(f"/api/v1/listings/{member}/S000002")["stock"][0]["quantity"] == "41",
-        "what had waited to arrive",
+        "the queued update to arrive",
     )
     assert [shop.get_status()["contradictions"] for shop in shops] == [0, 0, 0]
 

@@ -20,12 +20,12 @@ def set_up_catalog(shop: ShopProcess, tmp_path: Path) -> None:
     """Create a single-member co-op with searchable listings."""
     shop.rpc("coop.found", name="Test co-op", charter="fast")
     shop.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 30)))
-    wait_until(lambda: shop.get("/api/v1/listings?q=oak")["total"] == 30, "it to be searchable")
+    wait_until(lambda: shop.get("/api/v1/listings?q=oak")["total"] == 30, "the listings to be searchable")
 
 
 def wait_for_responses(stats: LoadStats, number: int = 30) -> None:
     """Wait for `number` more successful responses, or for a failure."""
-    wait_until(lambda before=stats.successes: stats.failures or stats.successes >= before + number, "more answers")  # type: ignore[misc]
+    wait_until(lambda before=stats.successes: stats.failures or stats.successes >= before + number, "more responses")  # type: ignore[misc]
 
 
 def test_no_request_fails_during_restart(start_shop: Callable[[str], ShopProcess], tmp_path: Path) -> None:
@@ -40,7 +40,7 @@ def test_no_request_fails_during_restart(start_shop: Callable[[str], ShopProcess
         assert shop.process is not None
         before = (shop.home / "control.json").stat().st_mtime_ns
         shop.process.send_signal(signal.SIGUSR2)
-        wait_until(lambda: _has_changed(shop.home / "control.json", before), "the next process")
+        wait_until(lambda: _has_changed(shop.home / "control.json", before), "the replacement process")
         wait_for_responses(stats)
     assert stats.failures == []
     shop.stop()
@@ -56,7 +56,7 @@ def test_peers_keep_syncing_after_restart(start_shop: Callable[[str], ShopProces
     anna, bert = shops
     anna.cli("restart")
     anna.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 5)))
-    wait_until(lambda: bert.get("/api/v1/listings?q=oak")["total"] == 5, "news to arrive")
+    wait_until(lambda: bert.get("/api/v1/listings?q=oak")["total"] == 5, "the listings to arrive")
 
 
 @pytest.fixture
@@ -89,4 +89,4 @@ def test_restart_applies_valid_settings_and_rejects_invalid(start_shop: Callable
     assert shop.cli_json("restart")["url"] == f"http://127.0.0.1:{port}"
     (shop.home / "config.toml").write_text("port = 'none'\n")
     assert "port" in shop.try_cli("restart").stderr
-    assert shop.rpc("status")["url"] == f"http://127.0.0.1:{port}", "it still runs"
+    assert shop.rpc("status")["url"] == f"http://127.0.0.1:{port}", "the node must keep running"

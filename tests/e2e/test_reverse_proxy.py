@@ -88,7 +88,7 @@ def get_external_address() -> str:
         try:
             sock.connect(("192.0.2.1", 9))
         except OSError:
-            pytest.skip("kernel: this machine has no address but 127.0.0.1")
+            pytest.skip("kernel: this machine has no address other than 127.0.0.1")
         return str(sock.getsockname()[0])
 
 
@@ -161,7 +161,7 @@ def start_caddy(folder: Path, port: int, http_port: int, node: str) -> subproces
 def reverse_proxy(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ReverseProxy]:
     kind: str = request.param
     if shutil.which(kind, path=f"{os.environ['PATH']}:/usr/sbin") is None:
-        pytest.skip(f"needs {kind}, of the Debian package of that name")
+        pytest.skip(f"requires {kind} (Debian package of the same name)")
     folder, port, http_port = tmp_path_factory.mktemp(kind), find_free_port(), find_free_port()
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SSL_CERT_FILE", str(write_certificate(folder)))
@@ -199,7 +199,9 @@ def test_gossip_passes_through_proxy(reverse_proxy: ReverseProxy) -> None:
     for shop in reverse_proxy.shops:
         shop.rpc("stock.add", sku="A1", listing={"title": f"Bread of {shop.home.name}"}, quantity_milli=1_000)
     for shop in reverse_proxy.shops:
-        wait_until(lambda shop=shop: shop.op("search", text="bread", limit=5)["total"] == 2, "both to know all")  # type: ignore[misc]
+        wait_until(
+            lambda shop=shop: shop.op("search", text="bread", limit=5)["total"] == 2, "both nodes to have both listings"
+        )  # type: ignore[misc]
     (peer,) = bert.rpc("peers")["peers"]
     assert str(reverse_proxy.port) in str(peer)
     assert len(anna.rpc("peers")["peers"]) == 1

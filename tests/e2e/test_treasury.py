@@ -45,7 +45,7 @@ async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:
     """Order one of each product as a guest."""
     for title in titles:
         await page.goto(f"{url}/shop/corner")
-        await page.get_by_role("button", name=f"Into the basket {title}").click()
+        await page.get_by_role("button", name=f"Add to cart {title}").click()
     await page.goto(f"{url}/basket/send")
     await page.get_by_label("Name").fill("Gil Guest")
     await page.get_by_role("button", name="Buy now").click()
@@ -75,7 +75,7 @@ def run_hledger_balance(journal: str) -> str:
     """Return hledger's balance report for a journal."""
     tool = shutil.which("hledger")
     if tool is None:
-        pytest.skip("hledger is not installed: the journal was not read")
+        pytest.skip("hledger is not installed: the journal was not checked")
     return subprocess.run([tool, "-f-", "balance"], input=journal, capture_output=True, text=True, check=True).stdout
 
 
@@ -101,7 +101,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     page = await browser.new_page()
     page.set_default_timeout(20_000)
     await buy_in_storefront(page, corner.rpc("status")["url"], "Flour", "Butter")
-    wait_until(lambda: list_sales(mill) and list_sales(dairy), "the orders to be with their owners")
+    wait_until(lambda: list_sales(mill) and list_sales(dairy), "the orders to reach their sellers")
     assert [row["commission"]["amount"]["minor"] for row in (*list_sales(mill), *list_sales(dairy))] == [1_000, 2_000]
 
     election = {"what": "elect", "office": "treasurer", "candidates": [ids["till"]], "term_ms": 10**9}
@@ -125,9 +125,11 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     expected_sales = {"mill": 10_000, "dairy": 10_000}
     wait_until(
         lambda: all(get_sales_by_member(shop) == expected_sales for shop in shops),
-        "all to know the accounts of both owners",
+        "all nodes to have the sales of both sellers",
     )
-    wait_until(lambda: all(get_treasury(shop) == get_treasury(treasurer) for shop in shops), "all to reckon the same")
+    wait_until(
+        lambda: all(get_treasury(shop) == get_treasury(treasurer) for shop in shops), "all treasury reports to match"
+    )
     ((euros,), differences) = get_treasury(mill)
     assert not differences
     members = {row["member_name"]: row for row in euros["members"]}

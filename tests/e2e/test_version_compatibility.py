@@ -62,7 +62,7 @@ def old_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
     try:
         archive = subprocess.run([*git, "archive", OLD_COMMIT, "coopnode", "protocol"], capture_output=True, check=True)
     except (OSError, subprocess.CalledProcessError):
-        pytest.skip(f"history: the commit {OLD_COMMIT} is not at hand")
+        pytest.skip(f"history: commit {OLD_COMMIT} is not available")
     subprocess.run(["tar", "-x", "-C", str(directory)], input=archive.stdout, check=True)
     return directory
 
@@ -95,13 +95,15 @@ def hold_vote(proposer: ShopProcess, shops: list[ShopProcess], text: str) -> Non
         return count_yes_no(shop.get(f"/api/v1/proposals/{poll}")["tally"]) == [len(shops), 0]
 
     for shop in shops:
-        wait_until(lambda shop=shop: has_all_ballots(shop), f"{shop.home.name} to count all")  # type: ignore[misc]
+        wait_until(lambda shop=shop: has_all_ballots(shop), f"{shop.home.name} to count all ballots")  # type: ignore[misc]
 
 
 def search_and_order(buyer: ShopProcess, seller: ShopProcess, expected_stock: int) -> None:
     """Find the seller's product on the buyer's node and order it."""
     member = seller.rpc("status")["member"]
-    wait_until(lambda: buyer.get(f"/api/v1/listings?q={seller.home.name}")["total"] == 1, "it to be found")
+    wait_until(
+        lambda: buyer.get(f"/api/v1/listings?q={seller.home.name}")["total"] == 1, "the listing to be searchable"
+    )
     wait_for_order_sync(buyer, seller, place_order(buyer, member))
     assert get_stock_quantity(seller) == expected_stock
 
@@ -176,14 +178,14 @@ def test_upgrade_can_be_rolled_back(future_source: Path, tmp_path: Path) -> None
 
         bert.use_source(None)
         result = bert.try_cli("status")
-        assert "newer version of coopnode (it needs 77.1.0" in result.stderr
+        assert "newer version of coopnode (it requires 77.1.0" in result.stderr
         (backup,) = bert.home.glob("before-upgrade-*.backup")
         assert result.stderr.strip().endswith(f"coopnode restore {backup}")
         bert.cli("restore", str(backup))
         bert.start()
-        wait_until(lambda: bert.rpc("status")["publishing"] == "ready", "the node of before to be ready")
+        wait_until(lambda: bert.rpc("status")["publishing"] == "ready", "the rolled-back node to be ready")
         wait_for_same_roots(shops, 2)
-        assert get_stock_quantity(bert) == 7, "what was said since has come back from Anna"
+        assert get_stock_quantity(bert) == 7, "changes since the backup must be recovered from Anna"
     finally:
         for shop in shops:
             shop.kill()

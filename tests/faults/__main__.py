@@ -31,15 +31,17 @@ def main(argv: Sequence[str] | None = None, out: TextIO = sys.stdout) -> int:
     """Run the suites, write the report and return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m tests.faults")
     parser.add_argument(
-        "--time", type=parse_duration, default=parse_duration("30m"), help="for all parts together: 90s, 30m, 8h"
+        "--time", type=parse_duration, default=parse_duration("30m"), help="total time budget, such as 90s, 30m or 8h"
     )
-    parser.add_argument("--only", default="", help=f"some of: {', '.join(suite.name for suite in SUITES)}")
-    parser.add_argument("--seed", type=int, default=0, help="another seed tries other things")
+    parser.add_argument(
+        "--only", default="", help=f"comma-separated suites: {', '.join(suite.name for suite in SUITES)}"
+    )
+    parser.add_argument("--seed", type=int, default=0, help="random seed")
     parser.add_argument("--out", type=Path, default=REPORT_DIR)
     args = parser.parse_args(argv)
     suites = [suite for suite in SUITES if not args.only or suite.name in args.only.split(",")]
     if not suites:
-        parser.error(f"no part is called '{args.only}'")
+        parser.error(f"unknown suite '{args.only}'")
     total_weight = sum(suite.weight for suite in suites)
     report: dict[str, tuple[float, list[GuaranteeResult]]] = {}
     for suite in suites:
@@ -56,9 +58,8 @@ def main(argv: Sequence[str] | None = None, out: TextIO = sys.stdout) -> int:
     failed = sum(not result.is_held for result in all_results)
     partial = sum(result.is_held and result.coverage < 1 for result in all_results)
     out.write(
-        f"{len(all_results)} promises: {len(all_results) - failed - partial} held, {partial} held as far as "
-        "there was time,"
-        f" {failed} not held: {args.out}/report.md\n"
+        f"{len(all_results)} guarantees: {len(all_results) - failed - partial} held, {partial} held so far, "
+        f"{failed} not held: {args.out}/report.md\n"
     )
     return bool(failed)
 
@@ -80,8 +81,8 @@ def _run_suite(suite: RegisteredSuite, seconds: float, seed: int) -> list[Guaran
             return [
                 GuaranteeResult(
                     suite.name,
-                    "to run at all",
-                    "it broke down",
+                    "runs without an exception",
+                    "crashed",
                     False,
                     failures=tuple(traceback.format_exc().split("\n")),
                 )
@@ -91,7 +92,7 @@ def _run_suite(suite: RegisteredSuite, seconds: float, seed: int) -> list[Guaran
 def _write_report(report: dict[str, tuple[float, list[GuaranteeResult]]], seed: int, folder: Path) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     load = os.getloadavg()[2]  # High load affects only the latency measurements.
-    machine = f"Python {platform.python_version()}, {platform.machine()}, {os.cpu_count()} processors, load {load:.1f}"
+    machine = f"Python {platform.python_version()}, {platform.machine()}, {os.cpu_count()} CPUs, load {load:.1f}"
     document = {
         "seed": seed,
         "machine": machine,
@@ -105,11 +106,11 @@ def _write_report(report: dict[str, tuple[float, list[GuaranteeResult]]], seed: 
     }
     (folder / "report.json").write_text(json.dumps(document, indent=1), "utf-8")
     lines = [
-        "# What was tried",
+        "# Fault injection report",
         "",
         f"Seed {seed}; {machine}.",
         "",
-        "| promise | to be held | measured | |",
+        "| guarantee | target | measured | |",
         "|---|---|---|---|",
     ]
     for _, results in report.values():
@@ -120,7 +121,7 @@ def _write_report(report: dict[str, tuple[float, list[GuaranteeResult]]], seed: 
         ]
     for name, (elapsed_s, results) in report.items():
         lines += ["", f"## {name}, {elapsed_s:.0f} s"]
-        lines += [f"    {line}" for result in results for line in result.failures] or ["", "Nothing was broken."]
+        lines += [f"    {line}" for result in results for line in result.failures] or ["", "No failures."]
     (folder / "report.md").write_text("\n".join(lines) + "\n", "utf-8")
 
 

@@ -239,17 +239,17 @@ async def decompression_bombs(url: str, on_progress: Callable[[], None]) -> None
 
 
 ATTACKS: dict[str, Callable[[str, Callable[[], None]], Awaitable[None]]] = {
-    "one client floods": flood,
-    "one client floods and waits for no answer": connection_flood,
-    "searches made to be expensive": expensive_searches,
-    "searches for 500 beginnings joined by OR": oversized_searches,
+    "single-client flood": flood,
+    "single-client flood without reading responses": connection_flood,
+    "expensive searches": expensive_searches,
+    "searches for 500 prefixes joined by OR": oversized_searches,
     "1,000 idle connections": idle_connections,
-    "1,000 slow heads": slow_headers,
-    "1,000 slow bodies": slow_bodies,
-    "300 readers that never read": stalled_readers,
-    "6,000 questions at once that lead nowhere": pipelined_not_found,
+    "1,000 slow request headers": slow_headers,
+    "1,000 slow request bodies": slow_bodies,
+    "300 clients that never read": stalled_readers,
+    "6,000 pipelined requests for a missing path": pipelined_not_found,
     "1,000 idle websockets": idle_websockets,
-    "bodies that unpack to 200 MB": decompression_bombs,
+    "bodies that decompress to 200 MB": decompression_bombs,
 }
 
 
@@ -379,7 +379,7 @@ def set_up_shops(
     create_coop([first, second])
     first.cli("stock", "import", str(write_stock_csv(folder / "stock.csv", listing_count)))
     add_editable_listing((first, second))
-    wait_until(lambda: first.rpc("search", text="oak", limit=1)["total"], "the stock to be found")
+    wait_until(lambda: first.rpc("search", text="oak", limit=1)["total"], "the listings to be searchable")
     return first, second
 
 
@@ -405,13 +405,14 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     results += floods.run_floods(budget.folder, seconds, budget.seed)
     return [
         GuaranteeResult(
-            f"honest buyers at {BUYER_REQUESTS_PER_SECOND} requests/s: {result.name}",
-            f"p99 <= {MAX_SLOWDOWN:.0f} x quiet and <= {MAX_P99_MS:.0f} ms; memory <= idle + {MAX_EXTRA_MB:.0f} MB; "
-            f"edits reach another member in {MAX_SLOWDOWN:.0f} x quiet or {MAX_REPLICATION_MS:.0f} ms",
-            f"p99 {result.p99_ms:.0f} ms, quiet {result.baseline_ms:.0f} ms; memory +{result.extra_mb:.0f} MB; "
-            f"edits {result.edit_ms:.0f} ms, quiet {result.baseline_edit_ms:.0f} ms; "
-            f"work between question and answer {result.work_ms:.0f} ms, quiet {result.baseline_work_ms:.0f} ms; "
-            f"as before after {result.recovery_s:.1f} s; {result.peak_open_files} files open, {result.attack_rate:.0f} attacks/s",
+            f"buyers at {BUYER_REQUESTS_PER_SECOND} requests/s: {result.name}",
+            f"p99 <= {MAX_SLOWDOWN:.0f} x baseline and <= {MAX_P99_MS:.0f} ms; memory <= idle + "
+            f"{MAX_EXTRA_MB:.0f} MB; edits replicate within {MAX_SLOWDOWN:.0f} x baseline or "
+            f"{MAX_REPLICATION_MS:.0f} ms",
+            f"p99 {result.p99_ms:.0f} ms, baseline {result.baseline_ms:.0f} ms; memory +{result.extra_mb:.0f} "
+            f"MB; edits {result.edit_ms:.0f} ms, baseline {result.baseline_edit_ms:.0f} ms; CPU per request "
+            f"{result.work_ms:.0f} ms, baseline {result.baseline_work_ms:.0f} ms; recovered after "
+            f"{result.recovery_s:.1f} s; {result.peak_open_files} files open, {result.attack_rate:.0f} attacks/s",
             result.meets_targets,
             {
                 "p99_ms": result.p99_ms,

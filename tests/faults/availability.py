@@ -88,8 +88,8 @@ def summarize_outages(outages: Sequence[OutageRecord]) -> tuple[str, dict[str, f
         "well_s": round(max((sample.recovered_s - sample.killed_s for sample in outages), default=0.0), 1),
     }
     kinds = ", ".join(f"{number} {kind}" for kind, number in Counter(sample.error for sample in failed).most_common())
-    errors = f"{len(failed)} of {len(requests)} without an answer ({kinds}), the last after {values['last_fault_s']} s"
-    text = errors if failed else f"all {len(requests)} answered"
+    errors = f"{len(failed)} of {len(requests)} failed ({kinds}), the last after {values['last_fault_s']} s"
+    text = errors if failed else f"all {len(requests)} succeeded"
     return f"{text}; longest wait {values['longest_wait_s']} s", values
 
 
@@ -134,11 +134,11 @@ class BuyerLoad:
         try:
             error = await request
         except TimeoutError:
-            error = "waited in vain"
+            error = "timed out"
         except aiohttp.ClientConnectorError:
             error = "refused"
         except aiohttp.ClientError:
-            error = "cut off"
+            error = "disconnected"
         self.requests.append(RequestSample(started, time.monotonic() - started, error))
 
     async def _search(self, session: aiohttp.ClientSession) -> str:
@@ -194,7 +194,9 @@ class SupervisedHub:
         self.shop.start()
         self.shop.rpc("coop.found", name="Valley", charter="fast")
         self.shop.cli("stock", "import", str(stock))
-        wait_until(lambda: self.shop.get("/api/v1/listings?q=oak")["total"] == LISTING_COUNT, "all to be searchable")
+        wait_until(
+            lambda: self.shop.get("/api/v1/listings?q=oak")["total"] == LISTING_COUNT, "all listings to be searchable"
+        )
         return BuyerLoad(self.shop.url, self.shop.rpc("status")["member"])
 
     def close(self) -> None:
@@ -215,7 +217,7 @@ class SupervisedHub:
         os.kill(before[0], signal.SIGKILL)
         # Otherwise the health check could pass before the node notices the loss.
         await asyncio.to_thread(
-            wait_until, lambda: set(_list_workers(node)) - set(before), "another worker to be started"
+            wait_until, lambda: set(_list_workers(node)) - set(before), "a replacement worker to start"
         )
 
     async def kill_database(self) -> None:
@@ -227,7 +229,7 @@ class SupervisedHub:
                 await asyncio.to_thread(self.server.start)
                 return
             await asyncio.sleep(0.5)
-        raise AssertionError("PostgreSQL does not start again")
+        raise AssertionError("PostgreSQL did not restart")
 
     async def wait_until_healthy(self) -> None:
         """Wait until the node is ready and has all its workers."""
@@ -249,7 +251,7 @@ class SupervisedHub:
                 async with session.get(f"/api/v1/orders/{token}") as response:
                     body: Any = await response.json() if response.status == 200 else {}
                 if len(body.get("orders", ())) != 1:
-                    missing.append(f"the basket {token} was acknowledged, and is gone")
+                    missing.append(f"checkout {token} was acknowledged but is missing")
         return missing
 
 
@@ -300,7 +302,7 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     stock = write_stock_csv(budget.folder / "stock.csv", LISTING_COUNT)
     server, results, order_count, lost = PostgresServer(is_durable=True), [], 0, []
     activated_kinds = {"the node": "kill_node", "a worker": "kill_worker", "PostgreSQL": "kill_database"}
-    standalone_kinds = {"the node, which has opened its port itself": "kill_node"}
+    standalone_kinds = {"the node without socket activation": "kill_node"}
     try:
         for name, kinds, share in (("held", activated_kinds, 2 / 3), ("own", standalone_kinds, 1 / 3)):
             hub = SupervisedHub(budget.folder / name, server, is_activated=name == "held")
@@ -310,9 +312,7 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
                 lost += asyncio.run(hub.find_lost_orders(load.order_tokens))
             except TimeoutError:
                 results.append(
-                    GuaranteeResult(
-                        f"the hub ({name} port) is well again", f"within {MAX_RECOVERY_S:.0f} s", "no", False
-                    )
+                    GuaranteeResult(f"the hub ({name} port) recovers", f"within {MAX_RECOVERY_S:.0f} s", "no", False)
                 )
                 continue
             finally:
@@ -321,14 +321,14 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
             for kind, outages in outages_by_kind.items():
                 text, values = summarize_outages(outages)
                 must_not_fail = kind in (BASELINE, "a worker")
-                target = "all are answered" if must_not_fail else "well again by itself"
-                text += "" if kind == BASELINE else f"; all well after {values['well_s']} s"
+                target = "all requests succeed" if must_not_fail else "recovers automatically"
+                text += "" if kind == BASELINE else f"; recovered after {values['well_s']} s"
                 passed = not (must_not_fail and values["faults"])
-                results.append(GuaranteeResult(f"{kind} is killed while buyers ask", target, text, passed, values))
+                results.append(GuaranteeResult(f"{kind} is killed under load", target, text, passed, values))
     finally:
         server.remove()
-    guarantee = "what a buyer was told to be ordered is there after all of these deaths"
-    measured = f"{len(lost)} lost of {order_count} baskets"
+    guarantee = "acknowledged orders survive all outages"
+    measured = f"{len(lost)} of {order_count} checkouts lost"
     return [
         *results,
         GuaranteeResult(

@@ -39,9 +39,9 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     return [
         in_process_result,
         GuaranteeResult(
-            "a process that is killed while others talk to it loses nothing either",
+            "a process killed under load loses no acknowledged data",
             "0 lost",
-            f"{len(failures)} lost in {kills} lives",
+            f"{len(failures)} lost in {kills} kills",
             not failures and kills > 0,
             {"killed": kills, "broken": len(failures)},
             tuple(failures[:20]),
@@ -56,9 +56,9 @@ def run_in_process(budget: SuiteBudget, max_points: int = 1_000_000, mutation: s
     )
     killed, points, writes, failures = (summary[name] for name in ("killed", "points", "writes", "wrong"))
     return GuaranteeResult(
-        "a node that is killed loses nothing that it has acknowledged, uses no version twice, and goes on",
-        f"0 broken at {TARGET_POINTS} points or more",
-        f"{len(failures)} broken at {killed} points; there are {points} fsyncs and sends, {writes} writes",
+        "a killed node loses no acknowledged data, never reuses a version, and recovers",
+        f"0 failures at {TARGET_POINTS} points or more",
+        f"{len(failures)} failures at {killed} points, out of {points} fsyncs and sends and {writes} writes",
         not failures and killed > 0,
         {"killed": killed, "points": points, "writes": writes, "broken": len(failures)},
         tuple(failures[:20]),

@@ -30,9 +30,9 @@ LISTING_COUNT = 2_000
 UNREPLICATED_ORDERS = 2
 """Checkouts acknowledged between disconnecting the standby and killing the primary."""
 REPLICATION_MODES = {
-    "waits": "a server that waits for it",
-    "goes on": "a server that does not wait for it",
-    "alone": "a server with which it had lost touch before",
+    "waits": "a primary with synchronous replication",
+    "async": "a primary with asynchronous replication",
+    "alone": "a primary from which it was disconnected",
 }
 
 
@@ -111,8 +111,8 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
         finally:
             pair.remove()
         measured, values = summarize_outages(outages["it"])
-        measured += f"; all well after {values['well_s']} s; {len(lost)} of {len(load.order_tokens)} baskets lost"
-        target = "well again by itself" + (", 0 baskets lost" if kind == "waits" else "")
+        measured += f"; recovered after {values['well_s']} s; {len(lost)} of {len(load.order_tokens)} checkouts lost"
+        target = "recovers automatically" + (", 0 checkouts lost" if kind == "waits" else "")
         values |= {"baskets": len(load.order_tokens), "lost": len(lost)}
         passed = bool(load.order_tokens) and not (kind == "waits" and lost)
         results.append(

@@ -32,7 +32,7 @@ from tests.support.postgres import PostgresServer
 
 LONG_PARTITION_S = TCP_USER_TIMEOUT_MS / 1_000 + 20
 FAULTS = {
-    f"loses one packet in a hundred for {2 * DOWNTIME_S:.0f} s": "lose_some",
+    f"loses 1% of packets for {2 * DOWNTIME_S:.0f} s": "lose_some",
     f"is cut for {DOWNTIME_S:.0f} s": "cut_briefly",
     f"is cut for {LONG_PARTITION_S:.0f} s": "cut_for_long",
 }
@@ -77,7 +77,7 @@ class PartitionedHub(SupervisedHub):
         _run_nft("delete table inet cable")
         before = len(self.load.order_tokens)
         await asyncio.to_thread(
-            wait_until, lambda: len(self.load.order_tokens) > before, "an order to be taken", MAX_RECOVERY_S
+            wait_until, lambda: len(self.load.order_tokens) > before, "an order to succeed", MAX_RECOVERY_S
         )
 
 
@@ -87,13 +87,15 @@ def _run_nft(script: str) -> None:
 
 def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     """Run each fault once. Requires root, because a user namespace has no account to run PostgreSQL."""
-    skip_reason = namespaces.get_skip_reason() if os.geteuid() == 0 else "it needs root"
+    skip_reason = namespaces.get_skip_reason() if os.geteuid() == 0 else "requires root"
     if skip_reason is not None:
-        return [GuaranteeResult("the way to the database is cut", "0 lost", skip_reason, True, coverage=0)]
+        return [GuaranteeResult("the database connection is cut", "0 lost", skip_reason, True, coverage=0)]
     namespace = namespaces.NetworkNamespace()
     try:
         namespace.run("ip", "link", "set", "lo", "up")
-        output = namespace.run(sys.executable, "-c", f"import {__name__} as it; it.play({str(budget.folder)!r})")
+        output = namespace.run(
+            sys.executable, "-c", f"import {__name__} as it; it.run_in_namespace({str(budget.folder)!r})"
+        )
     finally:
         namespace.close()
     return [GuaranteeResult(**fields) for fields in json.loads(output)]
@@ -113,10 +115,10 @@ def run_in_namespace(folder: str) -> None:
     for kind in FAULTS:
         measured, values = summarize_outages(outages[kind])
         measured += (
-            f"; all well after {values['well_s']} s; {len(lost)} of all {len(hub.load.order_tokens)} baskets lost"
+            f"; recovered after {values['well_s']} s; {len(lost)} of {len(hub.load.order_tokens)} checkouts lost"
         )
-        target = "well again by itself, 0 baskets lost"
+        target = "recovers automatically, 0 checkouts lost"
         results.append(
-            GuaranteeResult(f"the way to the database {kind}", target, measured, not lost, values, tuple(lost[:20]))
+            GuaranteeResult(f"the database connection {kind}", target, measured, not lost, values, tuple(lost[:20]))
         )
     print(json.dumps([asdict(result) for result in results]))

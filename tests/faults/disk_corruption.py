@@ -196,13 +196,13 @@ def run_trial(snapshot: CoopSnapshot, path: Path, corruption: str, seed: int, *,
     try:
         after = capture_state(market, snapshot.orders)
     except Exception as error:
-        return f"the node does not answer: {error!r}"
+        return f"the node does not respond: {error!r}"
     finally:
         market.net.close()
     for name, expected in snapshot.expected.items():
         for key, value in expected.items():
             if after[name][key] != value:
-                return f"{name} has lost some of: {key}"
+                return f"{name} lost data: {key}"
     return "harmless" if diagnosis.is_healthy else "mended"
 
 
@@ -214,13 +214,13 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
 
 def _check_full_disk(folder: Path) -> GuaranteeResult:
     """Run the full-disk scenario with a file size limit and, if possible, on a full tmpfs."""
-    failures, tried = [], ["a disk that refuses every byte"]
+    failures, tried = [], ["a file size limit of zero"]
     scenarios: list[tuple[str, DiskAction, DiskAction]] = [("limit", block_writes, unblock_writes)]
     (folder / "full").mkdir()
     with mount_tmpfs(folder / "full" / "anna") as is_mounted:
         if is_mounted:
             scenarios.append(("full", fill_disk, free))
-            tried.append("a full one")
+            tried.append("a full tmpfs")
         for name, fill_fn, free_fn in scenarios:
             (folder / name).mkdir(exist_ok=True)
             try:
@@ -228,8 +228,8 @@ def _check_full_disk(folder: Path) -> GuaranteeResult:
             except AssertionError as error:
                 failures.append(f"{name}: {error}")
     return GuaranteeResult(
-        "a node whose disk is full goes on answering, says so, and goes on writing by itself",
-        "nothing that was acknowledged is lost",
+        "with a full disk, a node keeps serving, raises an alarm and resumes writing automatically",
+        "no acknowledged data is lost",
         " and ".join(tried),
         not failures,
         {"tries": len(scenarios)},
@@ -249,16 +249,16 @@ def _check_corruption(budget: SuiteBudget, started: float) -> GuaranteeResult:
         try:
             result = run_trial(snapshot, path, corruption, seed)
         except StorageError as error:
-            result = f"the doctor gives up: {error}"
+            result = f"repair failed: {error}"
         shutil.rmtree(path, ignore_errors=True)
         outcomes[result if result in ("mended", "harmless") else "lost"] += 1
         if result not in ("mended", "harmless"):
             failures.append(f"{corruption}, seed {seed}: {result}")
         number += 1
     return GuaranteeResult(
-        "a damaged database is found and mended",
-        "nothing that was acknowledged is lost",
-        f"{number:,} disks spoilt: {outcomes['mended']:,} mended, {outcomes['harmless']:,} harmless, "
+        "a corrupt database is detected and repaired",
+        "no acknowledged data is lost",
+        f"{number:,} databases corrupted: {outcomes['mended']:,} repaired, {outcomes['harmless']:,} harmless, "
         f"{outcomes['lost']:,} lost",
         not failures,
         dict(outcomes) | {"tries": number},

@@ -32,8 +32,8 @@ EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "proxy"
 FLOOD_RATE = 5_000
 PORT, PROXY_PORT = 8420, 80
 FLOOD_MODES = {
-    "rude": f"{FLOOD_RATE:,} connections a second from one machine, none of which waits for its answer",
-    "polite": f"{FLOOD_RATE:,} questions a second on 100 connections of one machine",
+    "rude": f"{FLOOD_RATE:,} connections/s from one host, without reading responses",
+    "polite": f"{FLOOD_RATE:,} requests/s on 100 connections from one host",
 }
 
 
@@ -128,7 +128,7 @@ def _run_nginx(folder: Path, target_host: namespaces.VirtualHost, port: int) -> 
     (folder / "coopnode.conf").write_text(config)
     with subprocess.Popen([*target_host.command_prefix, *command]) as proxy:
         try:
-            wait_until((folder / "nginx.pid").exists, "nginx to begin")
+            wait_until((folder / "nginx.pid").exists, "nginx to start")
             yield True
         finally:
             proxy.terminate()
@@ -140,7 +140,7 @@ def _run_attacker(command: list[str]) -> Iterator[Path]:
     counter_file = Path(command[-5]).with_suffix(f".{command[-3]}.{command[-1]}")
     with counter_file.open("wb") as out, subprocess.Popen(["nice", *command], stdout=out) as attacker:
         try:
-            wait_until(lambda: _read_count(counter_file), "the flood to begin")
+            wait_until(lambda: _read_count(counter_file), "the flood to start")
             yield counter_file
         finally:
             attacker.kill()

@@ -72,7 +72,7 @@ def run_full_disk_scenario(base: Path, fill: DiskAction, free: DiskAction, *, wi
         create_coop([anna, bert])
         anna.cli("stock", "add", "bread", "Rye bread", "--price", "2.50")
         wait_for_sync([anna, bert])
-        wait_until(lambda: anna.get("/api/v1/listings?q=rye")["total"], "the bread to be found")
+        wait_until(lambda: anna.get("/api/v1/listings?q=rye")["total"], "the bread to be searchable")
         fill(anna)
         acknowledged = ["bread"]
         for number in range(MAX_WRITES):  # Some writes still fit into space that the database has already allocated.
@@ -83,22 +83,22 @@ def run_full_disk_scenario(base: Path, fill: DiskAction, free: DiskAction, *, wi
                 break
             acknowledged.append(f"more-{number}")
         else:
-            raise AssertionError("everything is acknowledged though the disk takes nothing")
+            raise AssertionError("all writes were acknowledged although the disk is full")
         assert "disk" in message.lower(), message
         bert.cli("stock", "add", "cheese", "Goat cheese", "--price", "4.00")  # Gossiped to anna, who cannot store it.
-        assert any("takes nothing" in entry["text"] for entry in anna.rpc("status")["alarms"])
+        assert any("nothing can be saved" in entry["text"] for entry in anna.rpc("status")["alarms"])
         for _ in range(2 * with_restart):
             anna.kill()
             fill(anna)
             anna.start()
             assert any("disk" in entry["text"] for entry in anna.rpc("status")["alarms"])
-        assert anna.get("/api/v1/listings?q=rye")["total"] == 1, "buyers still find what is there"
+        assert anna.get("/api/v1/listings?q=rye")["total"] == 1, "existing listings must remain searchable"
         free(anna)
         wait_for_sync([anna, bert])
-        wait_until(lambda: anna.get("/api/v1/listings?q=goat")["total"], "what came meanwhile to be found")
-        wait_until(lambda: not anna.rpc("status")["alarms"], "the alarm to end")
+        wait_until(lambda: anna.get("/api/v1/listings?q=goat")["total"], "the missed listing to be searchable")
+        wait_until(lambda: not anna.rpc("status")["alarms"], "the alarm to clear")
         stored = {entry["sku"] for entry in anna.cli_json("stock", "list")["articles"]}
-        assert stored == set(acknowledged), f"acknowledged: {acknowledged}; there: {sorted(stored)}"
+        assert stored == set(acknowledged), f"acknowledged: {acknowledged}; stored: {sorted(stored)}"
     finally:
         for shop in (anna, bert):
             shop.kill()

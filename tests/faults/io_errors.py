@@ -24,7 +24,7 @@ from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.faults.workloads import PublishedHeads
 
 TARGET_POINTS = 500
-_DISK_ERROR = re.compile("The disk fails|is damaged")
+_DISK_ERROR = re.compile("Disk I/O error|The disk reports I/O errors|is corrupt")
 """SQLite reports an unreadable page as corruption."""
 
 
@@ -34,10 +34,10 @@ def run(budget: SuiteBudget, max_points: int = 1_000_000) -> list[GuaranteeResul
     failures = summary.pop("wrong")
     return [
         GuaranteeResult(
-            "an I/O error is named, loses nothing that was acknowledged, and the node goes on",
-            f"0 broken at {TARGET_POINTS} points or more",
-            f"{len(failures)} broken at {summary['tried']} of {summary['points']} points; {summary['named']} "
-            "ended the work",
+            "an I/O error is reported, loses no acknowledged data, and the node recovers",
+            f"0 failures at {TARGET_POINTS} points or more",
+            f"{len(failures)} failures at {summary['tried']} of {summary['points']} points; {summary['named']} "
+            "aborted the workload",
             not failures and summary["named"] > 0,
             summary,
             tuple(failures[:20]),
@@ -85,7 +85,7 @@ def _run_workload(recorder: SyscallRecorder, directory: Path, name: str, point: 
         # The CLI prints an OSError as the system's message with the file name.
         is_reported = error.errno == errno.EIO if isinstance(error, OSError) else bool(_DISK_ERROR.search(str(error)))
         if not is_reported:
-            return [f"the disk is not named: {error}"]
+            return [f"the error does not mention the disk: {error}"]
     (directory / "seen").write_text(json.dumps([recorder.fail_at(0), is_reported]))
     if name == workloads.restart_nodes.__name__:
         return []  # A node that fails to start exits.

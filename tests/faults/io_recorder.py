@@ -196,7 +196,7 @@ class AcknowledgedStates:
             state = read_state(directory / path)
             is_new = "" in states  # Nothing is durable yet, so the file only has to be readable.
             if state.startswith(DAMAGED) or (state not in states and not is_new):
-                failures.append(f"{path} is not as promised")
+                failures.append(f"{path} is not in an acknowledged state")
         return failures
 
 

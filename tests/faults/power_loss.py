@@ -43,9 +43,9 @@ def run_power_cuts(budget: SuiteBudget, max_cuts: int = 1_000_000, mutation: str
     )
     cuts, failures = summary["cuts"], summary["wrong"]
     return GuaranteeResult(
-        "a power cut takes nothing that a node has acknowledged",
-        f"0 broken after {TARGET_CUTS:,} cuts or more",
-        f"{len(failures)} broken after {cuts} cuts ({summary['starts']} of them with the nodes started again)",
+        "a power cut loses no acknowledged data",
+        f"0 failures after {TARGET_CUTS:,} cuts or more",
+        f"{len(failures)} failures after {cuts} cuts ({summary['starts']} of them followed by a restart)",
         not failures and cuts > 0,
         {"cuts": cuts, "starts": summary["starts"], "broken": len(failures)},
         tuple(failures[:20]),

@@ -43,16 +43,16 @@ def kill_processes(
             anna.command_prefix = ["env", f"LD_PRELOAD={recorder}", f"WATCH_FOLDER={anna.home}", f"WATCH_KILL={point}"]
             acknowledged = _run_until_killed(anna, bert, member, counter)
             kills += 1
-            failures += [f"death {kills} at point {point}: {failure}" for failure in _find_missing(anna, acknowledged)]
+            failures += [f"kill {kills} at point {point}: {failure}" for failure in _find_missing(anna, acknowledged)]
         anna.command_prefix = []
         anna.start()
         wait_until(lambda: anna.rpc("status")["publishing"] == "ready", "anna to publish again")
         wait_for_sync([anna, bert])
-        wait_until(lambda: all(_has_empty_outbox(shop) for shop in (anna, bert)), "all letters to arrive")
+        wait_until(lambda: all(_has_empty_outbox(shop) for shop in (anna, bert)), "all messages to be delivered")
         if bert.query_count("SELECT count(*) FROM evidence"):
-            failures.append("anna has contradicted itself")
+            failures.append("anna equivocated")
     except AssertionError as error:
-        failures.append(f"after {kills} deaths: {error}")
+        failures.append(f"after {kills} kills: {error}")
     finally:
         anna.kill()
         bert.kill()

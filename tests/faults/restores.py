@@ -174,7 +174,7 @@ class RestoreScenario:
             self.net.clock.tick()
             self.publish_listing(node_name)
         if PublisherPhase.HALTED not in (self.net[name].phase, self.net["clone"].phase):
-            raise RestoreViolationError("forked", f"two nodes go on speaking for {name}")
+            raise RestoreViolationError("forked", f"two nodes keep publishing for {name}")
         for node_name in others:
             if self.rng.random() < 0.5:
                 self.place_order(node_name)
@@ -266,12 +266,12 @@ class RestoreScenario:
                 raise RestoreViolationError("lost", f"{category} of {name}")
         for thread_id, messages in before["orders"].items():
             if not set(messages) <= set(self.get_order_messages(name, thread_id)):
-                raise RestoreViolationError("lost", f"letters of {name} in {thread_id}")
+                raise RestoreViolationError("lost", f"messages of {name} in {thread_id}")
         self.net.clock.tick()
         self.net.publish_listings(name, {"new": f"after {len(self.steps)} steps"})
         for other in NAMES:
             if self.net[other].get_titles(shop) != shop.get_titles():
-                raise RestoreViolationError("bricked", f"{other} does not hear {name} any more")
+                raise RestoreViolationError("bricked", f"{other} no longer receives updates from {name}")
         self.check_versions()
 
     def check_versions(self) -> None:
@@ -285,7 +285,7 @@ class RestoreScenario:
         if any(
             self.net[name].context.database.read(lambda tables: tables.gossip_items.list_evidence()) for name in NAMES
         ):
-            raise RestoreViolationError("forked", "a node has evidence of a contradiction")
+            raise RestoreViolationError("forked", "a node has evidence of equivocation")
 
 
 @contextmanager
@@ -363,18 +363,19 @@ def run_with_processes(folder: Path) -> None:
         anna.kill()
         anna.cli("restore", str(folder / "anna.backup"))
         anna.start()
-        wait_until(lambda: anna.rpc("status")["publishing"] == "ready", "the restored node to go on")
+        wait_until(lambda: anna.rpc("status")["publishing"] == "ready", "the restored node to be ready")
         _check_stock(anna, 20)
         clone.cli("restore", str(folder / "anna.backup"))
         clone.start()
         nodes = (anna, clone)
         wait_until(
-            lambda: all(node.rpc("status")["publishing"] == "halted" for node in nodes), "twins to find each other"
+            lambda: all(node.rpc("status")["publishing"] == "halted" for node in nodes),
+            "the duplicates to detect each other",
         )
         anna.kill()
         wait_for_sync([clone, *others])  # An operator would take seconds, and a takeover does not wait for peers.
         clone.rpc("takeover")
-        wait_until(lambda: clone.rpc("status")["publishing"] == "ready", "the one that is left to go on")
+        wait_until(lambda: clone.rpc("status")["publishing"] == "ready", "the remaining node to be ready")
         _check_stock(clone, 20)
         clone.rpc("stock.add", sku="last", listing=FLOUR)
         wait_for_sync([clone, *others])
@@ -386,7 +387,7 @@ def run_with_processes(folder: Path) -> None:
 def _check_stock(shop: ShopProcess, count: int) -> None:
     skus = {listing["sku"] for listing in shop.rpc("stock.list", limit=100)["articles"]}
     if not skus >= {str(number) for number in range(count)}:
-        raise RestoreViolationError("lost", f"of {count} articles only {sorted(skus)} are left")
+        raise RestoreViolationError("lost", f"only {sorted(skus)} remain of {count} listings")
 
 
 def run(budget: SuiteBudget) -> list[GuaranteeResult]:
@@ -413,8 +414,8 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     summary = ", ".join(f"{count} {kind}" for kind, count in violation_counts.items())
     return [
         GuaranteeResult(
-            "old backups and clones come back",
-            f"{TARGET_INCIDENTS} of them: none bricked, no forks, nothing lost that a peer holds",
+            "nodes recover from old backups and clones",
+            f"{TARGET_INCIDENTS} incidents: no node bricked, no forks, nothing lost that a peer holds",
             f"{restored} restores and {cloned} clones: {summary}",
             not any(violation_counts.values()),
             {"restores": restored, "clones": cloned, **violation_counts},

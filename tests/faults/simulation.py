@@ -89,9 +89,10 @@ def summarize_convergence(results: list[ScenarioResult]) -> GuaranteeResult:
     ]
     worst = max(seconds, default=0.0)
     return GuaranteeResult(
-        "nodes agree again after loss, repeats, cuts, crashes, lost disks, wrong clocks and up to a third of liars",
+        "nodes converge after loss, duplication, partitions, crashes, lost disks, clock skew and up to 1/3 "
+        "Byzantine nodes",
         f"{RUNS} of {RUNS} simulated co-ops within {MAX_CONVERGENCE_S:.0f} s of healing",
-        f"{len(results) - len(failed)} of {len(results)} played, after {worst:.1f} s at most",
+        f"{len(results) - len(failed)} of {len(results)} converged, within {worst:.1f} s",
         not failed and bool(results),
         {"runs": len(results), "converged": len(results) - len(failed), "worst_s": worst},
         tuple(f"{result.command}: {' '.join(result.failures)}" for result in failed),
@@ -106,10 +107,10 @@ def check_resource_growth(seed: int, seconds: float) -> GuaranteeResult:
     items = result.metrics.get("most_items_of_a_node", 0)
     sizes = list(result.metrics.get("memory_of_a_node_by_quarter", {0: 0, 1: 0}).values())
     return GuaranteeResult(
-        "a year of a co-op of 50 members with weekly votes leaves nothing behind",
-        f"{WEEKS} simulated weeks: store and memory of a node bounded",
-        f"{weeks} weeks, at most {items} items; a node takes {sizes[1] / 1e3:,.0f} kB of memory in the second quarter"
-        f" and {sizes[-1] / 1e3:,.0f} kB in the last",
+        "resource use stays bounded over a year with 50 members and weekly votes",
+        f"{WEEKS} simulated weeks with bounded storage and memory per node",
+        f"{weeks} weeks, at most {items} items; a node uses {sizes[1] / 1e3:,.0f} kB of memory in the second "
+        f"quarter and {sizes[-1] / 1e3:,.0f} kB in the last",
         not result.failures,
         {"weeks": weeks, "items": items, "second_bytes": sizes[1], "last_bytes": sizes[-1]},
         tuple(f"{result.command}: {failure}" for failure in result.failures),

@@ -87,7 +87,7 @@ def find_leaks(histories: Sequence[ResourceHistory]) -> list[str]:
             if after > before * (1 + bound.share) + bound.slack:
                 leaks.append(
                     f"{history.name}: {kind} grew from {before:.0f} to {after:.0f} {bound.unit}".rstrip()
-                    + f", {history.get_hourly_slope(kind):+.0f} an hour"
+                    + f", {history.get_hourly_slope(kind):+.0f} per hour"
                 )
         if max(history.series["log"]) > MAX_WAL_BYTES / 1e6:
             leaks.append(f"{history.name}: the write-ahead log grew to {max(history.series['log']):.0f} MB")
@@ -128,7 +128,7 @@ class SoakWorkload:
 
     def _open_room(self) -> str:
         room: str = self.shops[0].rpc("room.open", title="Halve our energy bill", invite=["birch"])["room"]
-        wait_until(lambda: self.shops[1].rpc("room.list")["rooms"], "the goal room to be with the other")
+        wait_until(lambda: self.shops[1].rpc("room.list")["rooms"], "the invitee to receive the goal room")
         return room
 
     def run_round(self) -> None:
@@ -228,11 +228,12 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     activity = ", ".join(f"{count} {label}" for label, count in workload.counts.items())
     return [
         GuaranteeResult(
-            "real nodes stay as small as they were",
+            "resource use of real nodes stays flat",
             "flat memory and open files, bounded disk and write-ahead log",
-            f"{len(NAMES)} nodes, {budget.seconds / 60:.1f} min, {activity}, {workload.restarts} restarts: after"
-            f" the warm-up at most {growth['memory']:+.1f} MB of memory, {growth['open files']:+.0f} files and"
-            f" {growth['disk']:+.1f} MB of disk; log {log_mb:.0f} MB; with small caches {kb_per_round:+.1f} kB a round",
+            f"{len(NAMES)} nodes, {budget.seconds / 60:.1f} min, {activity}, {workload.restarts} restarts: "
+            f"after the warm-up at most {growth['memory']:+.1f} MB of memory, {growth['open files']:+.0f} files "
+            f"and {growth['disk']:+.1f} MB of disk; WAL {log_mb:.0f} MB; with small caches {kb_per_round:+.1f} "
+            "kB per round",
             not leaks and bool(histories),
             {**slopes, "rounds": workload.rounds, "cramped kB a round": kb_per_round},
             tuple(leaks),

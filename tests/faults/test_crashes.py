@@ -16,7 +16,7 @@ from tests.faults.suite import SuiteBudget
 from tests.faults.workloads import PublishedHeads
 from tests.support.members import InMemoryCoop, sign_head
 
-pytestmark = pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc compiles what sees the writes")
+pytestmark = pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is required to build the I/O recorder")
 BUDGET_SECONDS = 150
 """Generous, so that the point limit ends the run."""
 
@@ -30,7 +30,7 @@ def test_killed_node_keeps_acknowledged_data_and_recovers(tmp_path: Path) -> Non
 def test_acknowledging_before_commit_is_detected(tmp_path: Path) -> None:
     result = run_in_process(SuiteBudget(BUDGET_SECONDS, 1, tmp_path), max_points=3, mutation="late")
     assert not result.is_held
-    assert "node.db is not as promised" in result.failures[0]
+    assert "node.db is not in an acknowledged state" in result.failures[0]
 
 
 @pytest.mark.e2e

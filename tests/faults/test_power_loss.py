@@ -10,7 +10,7 @@ import pytest
 from tests.faults.power_loss import run_power_cuts
 from tests.faults.suite import SuiteBudget
 
-pytestmark = pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc compiles what sees the writes")
+pytestmark = pytest.mark.skipif(shutil.which("gcc") is None, reason="gcc is required to build the I/O recorder")
 BUDGET_SECONDS = 150
 """Generous, so that the cut limit ends the run."""
 
@@ -25,4 +25,4 @@ def test_power_cut_loses_no_acknowledged_data(tmp_path: Path) -> None:
 def test_missing_fsync_is_detected(tmp_path: Path, twin: str, lost: str) -> None:
     result = run_power_cuts(SuiteBudget(BUDGET_SECONDS, 1, tmp_path), max_cuts=40, mutation=twin)
     assert not result.is_held
-    assert any(f"{lost} is not as promised" in failure for failure in result.failures)
+    assert any(f"{lost} is not in an acknowledged state" in failure for failure in result.failures)

@@ -17,7 +17,7 @@ def make_suite(*results: GuaranteeResult) -> RegisteredSuite:
 
 
 def crashing_suite(_: SuiteBudget) -> list[GuaranteeResult]:
-    raise OSError("no room")
+    raise OSError("no space left")
 
 
 @pytest.mark.parametrize(

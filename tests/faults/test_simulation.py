@@ -13,12 +13,12 @@ def test_failed_scenario_reports_reproduction_command(monkeypatch: pytest.Monkey
     parameters = apply_overrides(build_chaos_parameters(5), {"minutes": 0.1, "items": 5, "warm": 5})
     passing = summarize_convergence([run_scenario(parameters)])
     assert passing.is_held
-    assert passing.measured.startswith("1 of 1 played, after ")
+    assert passing.measured.startswith("1 of 1 converged, within ")
 
     monkeypatch.setattr(chaos, "count_distinct_views", lambda town: 2)
     failing = summarize_convergence([run_scenario(parameters)])
     assert not failing.is_held
-    assert failing.measured.startswith("0 of 1 played")
+    assert failing.measured.startswith("0 of 1 converged")
     (failure,) = failing.failures
     assert failure.startswith("coopnode simulate --scenario storm --seed 5 --nodes 5 --minutes 0.1")
     assert "different sets of items" in failure

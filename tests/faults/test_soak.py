@@ -11,7 +11,7 @@ import pytest
 from tests.faults import soak
 from tests.faults.soak import RESTART_EVERY, ResourceHistory, SoakWorkload, find_leaks, sample_resources, start_coop
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux shows open files of a process by number")
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="requires Linux /proc to count open files")
 
 
 LEAKY_SCRIPT = """

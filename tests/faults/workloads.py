@@ -176,10 +176,10 @@ def check_liveness(market: OrderEnvironment, generation: int, published: Publish
     ]
     for name, other in (MEMBERS, MEMBERS[::-1]):
         if net[other].get_titles(net[name]) != net[name].get_titles():
-            failures.append(f"{other} has not what {name} sells")
+            failures.append(f"{other} is missing listings of {name}")
         if net[name].context.database.read(lambda tables: list(tables.messages.list_unacknowledged())):
-            failures.append(f"{name} has letters that never arrive")
+            failures.append(f"{name} has undelivered messages")
     if net["anna"].frontier != net["bert"].frontier:
-        failures.append("they hold different things")
+        failures.append("the frontiers differ")
     net.close()
     return failures + published.conflicts

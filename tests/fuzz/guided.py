@@ -21,12 +21,12 @@ MAX_CASE_BYTES = 200_000
 def main() -> int:
     """Fuzz the named targets and return the exit code."""
     argument_parser = argparse.ArgumentParser(prog="python -m tests.fuzz.guided")
-    argument_parser.add_argument("parser", nargs="+", help="as `make trust` names them")
-    argument_parser.add_argument("--seconds", type=int, default=60, help="for each")
+    argument_parser.add_argument("parser", nargs="+", help="fuzz target names, as reported by `make trust`")
+    argument_parser.add_argument("--seconds", type=int, default=60, help="time per target")
     argument_parser.add_argument("--folder", type=Path, help=argparse.SUPPRESS)
     args = argument_parser.parse_args()
     if find_spec("atheris") is None:
-        sys.stderr.write("atheris is not installed: pip install '.[fuzz]'. `make trust` fuzzes without it.\n")
+        sys.stderr.write("atheris is not installed: pip install '.[fuzz]'. `make trust` can fuzz without it.\n")
         return 2
     if args.folder is not None:
         _run_atheris(args.parser[0], args.folder, args.seconds)
@@ -94,7 +94,9 @@ def _save_findings(name: str, folder: Path, stderr: str) -> None:
     runner.save_corpus([stats])
     executed = [line for line in stderr.splitlines() if "number_of_executed_units" in line] or [stderr[-2000:]]
     failures = [path.read_text() for path in folder.glob("fault-*")]
-    sys.stdout.write(f"{name}: {executed[0]}; {len(stats.cases_by_outcome)} places; {len(failures)} faults\n")
+    sys.stdout.write(
+        f"{name}: {executed[0]}; {len(stats.cases_by_outcome)} distinct outcomes; {len(failures)} failures\n"
+    )
     sys.stdout.writelines(f"    {failure}\n" for failure in failures)
 
 

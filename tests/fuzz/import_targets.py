@@ -216,7 +216,7 @@ def _format_target(import_format: ImportFormat) -> FuzzTarget:
     def read(case: FuzzCase) -> str:
         source = _build_source(import_format, case)
         if not import_format.matches(source.names):
-            return "of another format"
+            return "format not recognized"
         return _summarize(import_reader._validate_rows(import_format.read(source, "EUR"), 1))
 
     fields = ("data", "elements", "headers", *["rows"] * 5)

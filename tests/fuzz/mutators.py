@@ -239,7 +239,7 @@ def _decode_structure(data: bytes) -> tuple[Any, _Encoder] | None:
 def _unpack(data: bytes) -> Any:
     value = msgpack.unpackb(data, strict_map_key=True)
     if not isinstance(value, (list, dict)):
-        raise TypeError("a single number is rather a part of something else")
+        raise TypeError("a bare scalar is probably a fragment of another format")
     return value
 
 

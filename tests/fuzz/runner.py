@@ -103,9 +103,9 @@ def _fuzz_in_subprocess(name: str, seconds: float, seed: int) -> FuzzStats:
         if receiver.poll(20 * seconds + 300):
             stats: FuzzStats = receiver.recv()
             return stats
-        return FuzzStats(name, failures={"hung": FuzzFailure("comes to no end", f"seed {seed}")})
+        return FuzzStats(name, failures={"hung": FuzzFailure("did not terminate", f"seed {seed}")})
     except EOFError:
-        return FuzzStats(name, failures={"died": FuzzFailure("its process died", f"seed {seed}")})
+        return FuzzStats(name, failures={"died": FuzzFailure("the process died", f"seed {seed}")})
     finally:
         process.kill()
         process.join()
@@ -126,22 +126,23 @@ def summarize(all_stats: Sequence[FuzzStats]) -> list[GuaranteeResult]:
     total, seconds = sum(stats.inputs for stats in all_stats), sum(stats.seconds for stats in all_stats)
     slowest, largest = max(all_stats, key=lambda stats: stats.slowest_s), max(all_stats, key=lambda stats: stats.memory)
     summary = (
-        f"{total:,} inputs to {len(all_stats)} parsers, {total / max(seconds, 0.001):,.0f} a second of processor time; "
+        f"{total:,} inputs to {len(all_stats)} parsers, {total / max(seconds, 0.001):,.0f} per CPU second; "
         f"fewest {fewest.inputs:,} ({fewest.name}), most {busiest.inputs:,} ({busiest.name})"
     )
     return [
         GuaranteeResult(
-            "no parser fails on what strangers write",
-            f"no crash and no hang above {SLOW_S * 1000:.0f} ms in {TARGET_INPUTS:,} inputs a parser",
-            f"{len(failures)} faults in {summary}; the slowest took {slowest.slowest_s * 1000:.0f} ms ({slowest.name})",
+            "no parser fails on untrusted input",
+            f"no crash and no input slower than {SLOW_S * 1000:.0f} ms in {TARGET_INPUTS:,} inputs per parser",
+            f"{len(failures)} failures in {summary}; the slowest took {slowest.slowest_s * 1000:.0f} ms "
+            f"({slowest.name})",
             not failures,
             {stats.name: stats.inputs for stats in all_stats},
             tuple(failures),
             fewest.inputs / TARGET_INPUTS,
         ),
         GuaranteeResult(
-            "nor does it fill the memory",
-            f"{MAX_MEMORY_BYTES >> 20} MB more than at the beginning",
+            "no parser exhausts memory",
+            f"at most {MAX_MEMORY_BYTES >> 20} MB of growth",
             f"{largest.memory >> 20} MB ({largest.name})",
             largest.memory <= MAX_MEMORY_BYTES,
             {stats.name: stats.memory for stats in all_stats},
@@ -288,7 +289,7 @@ def _hang_watchdog(stats: FuzzStats) -> Iterator[None]:
     def on_timer(_number: int, _frame: FrameType | None) -> None:
         nonlocal last
         if stats.inputs == last:
-            raise ParserHangError(f"no end after {HUNG_S} s")
+            raise ParserHangError(f"still running after {HUNG_S} s")
         last = stats.inputs
 
     previous_handler = signal.signal(signal.SIGPROF, on_timer)

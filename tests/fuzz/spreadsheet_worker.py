@@ -33,7 +33,7 @@ def convert_spreadsheet(path: Path, folder: Path) -> int:
     if status_line := process.stdout.readline():
         return int(status_line)
     stop_worker()
-    assert process.returncode < 0, "it was not the kernel that has ended it"
+    assert process.returncode < 0, "the worker exited without being killed by a signal"
     return spreadsheet_worker.WorkerExitCode.TOO_LARGE
 
 

@@ -50,7 +50,7 @@ def test_infinite_loop_is_interrupted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runner, "HUNG_S", 0.1)
     monkeypatch.setitem(FUZZ_TARGETS, "endless", FuzzTarget("endless", lambda: [{"data": b"a"}], read))
     stats = runner.fuzz_target("endless", 0, seed=1, max_inputs=1)
-    assert any(failure.startswith("Hung") for failure in list_crashes(stats))
+    assert any(failure.startswith("ParserHangError") for failure in list_crashes(stats))
 
 
 def test_saved_corpus_respects_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

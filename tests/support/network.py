@@ -64,7 +64,7 @@ async def wait_until(condition: Callable[[], Any], description: str = "") -> Non
     loop = asyncio.get_running_loop()
     deadline = loop.time() + TIMEOUT_S
     while not condition():
-        assert loop.time() < deadline, f"waited in vain {description}"
+        assert loop.time() < deadline, f"timed out waiting {description}"
         await asyncio.sleep(0.01)
 
 

@@ -98,13 +98,15 @@ def _fetch_text(url: str) -> str:
 def main() -> int:
     """Build and run the image, print the results and return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.container_image", description=__doc__)
-    parser.add_argument("--base", default="", help="an image with Python 3.11 or later, instead of a bare Debian")
+    parser.add_argument("--base", default="", help="base image with Python 3.11 or later (default: bootstrap Debian)")
     options = parser.parse_args()
     missing = [
         program for program in ("buildah", *(() if options.base else ("debootstrap",))) if shutil.which(program) is None
     ]
     if missing or os.geteuid() != 0:
-        sys.stderr.write(f"This needs root and {' and '.join(missing) or 'buildah'}: apt install buildah debootstrap\n")
+        sys.stderr.write(
+            f"This requires root and {' and '.join(missing) or 'buildah'}: apt install buildah debootstrap\n"
+        )
         return 1
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="coopnode-image-")))

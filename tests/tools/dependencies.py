@@ -27,16 +27,13 @@ _SPDX_EXPRESSION = re.compile(r"[\w.+-]+( (AND|OR|WITH) [\w.+-]+)*")
 _CLASSIFIER_PREFIX = "License :: OSI Approved :: "
 _LICENSE_OVERRIDES = {"click-default-group": "BSD-3-Clause"}
 """Packages that ship a license text but do not name the license in their metadata."""
-_PAGE_HEADER = """# Dependencies
-
-What `pip install coopnode` brings along. [requirements.lock](../requirements.lock) fixes versions and hashes;
-the container is built from it. Why each direct one is here: [decisions](decisions.md#dependencies).
-
-`make lock` takes the latest versions; `make sbom` writes the same list for programs (CycloneDX) to build/sbom.json.
-
-| package | version | licence | asked for by |
-|---|---|---|---|
-"""
+_PAGE_HEADER = (
+    "# Dependencies\n\nPackages installed by `pip install coopnode`. "
+    "[requirements.lock](../requirements.lock) pins versions and hashes;\nthe container image is built from "
+    "it. The reason for each direct dependency is in [decisions](decisions.md#dependencies).\n`make lock` "
+    "upgrades to the latest versions; `make sbom` writes a CycloneDX SBOM to build/sbom.json.\n\n| package | "
+    "version | license | required by |\n|---|---|---|---|\n"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +124,7 @@ def get_license(name: str) -> str:
     try:
         fields = metadata.metadata(name).json
     except metadata.PackageNotFoundError:
-        return "not installed here"
+        return "not installed"
     if fields.get("license_expression"):
         return str(fields["license_expression"])
     from_classifiers = [

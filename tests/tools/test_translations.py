@@ -34,7 +34,7 @@ def test_every_message_is_translated(language: str) -> None:
         for form in forms:
             assert set(PLACEHOLDER.findall(form)) <= placeholders, message_id
             assert set(PLACEHOLDER.findall(form)) >= placeholders - {"{number}"}, message_id
-            assert '"' not in form, "it may stand in an attribute"
+            assert '"' not in form, "translations may be used in HTML attributes"
 
 
 @pytest.mark.parametrize("language", TRANSLATED_LANGUAGES)
@@ -106,7 +106,7 @@ def test_error_messages_are_translated_by_template() -> None:
     assert i18n.translate_message("row 3: price: 'dear' is not a number") == "row 3: price: 'dear' is not a number"
     with i18n.use_locale("de"):
         assert i18n.translate_message("row 3: price: 'dear' is not a number") == "Zeile 3: price: „dear“ ist keine Zahl"
-        assert i18n.translate_message("There is nothing at this address.") == "Unter dieser Adresse gibt es nichts."
+        assert i18n.translate_message("Page not found.") == "Unter dieser Adresse gibt es nichts."
         assert i18n.translate_message("Something else: new") == "Something else: new"
         assert i18n.ngettext("{number} day", "{number} days", 1) == "1 Tag"
     assert i18n.get_locale() == "en"

@@ -177,7 +177,7 @@ def compile_catalog(catalog: Catalog) -> bytes:
 def update_catalog(language: str) -> None:
     """Update and recompile a language's catalog."""
     old_catalog = load_catalog(language)
-    comment = f"# {LANGUAGES[language]}: what the pages say. `make languages` keeps it up to date."
+    comment = f"# {LANGUAGES[language]} translations of the web pages. Run `make languages` to update this file."
     new_catalog = Catalog(
         language,
         DOMAIN,

@@ -112,14 +112,14 @@ async def test_response_cache_is_bounded(node: RunningNode, monkeypatch: pytest.
 
 
 async def test_errors_carry_the_servers_problem_details(node: RunningNode) -> None:
-    with pytest.raises(NodeError, match="no such article") as caught:
+    with pytest.raises(NodeError, match="Product not found") as caught:
         await call_client(node, lambda api: api.get_listing("00" * 20, "x"))
     assert (caught.value.status, caught.value.problem) == (404, "not_found")
     for url, problem in (("http://127.0.0.1:1", "unreachable"), ("file:///etc/passwd", "bad_input")):
         with pytest.raises(NodeError) as caught:
             ApiClient(url).get_status()
         assert caught.value.problem == problem
-    with pytest.raises(NodeError, match="This is no node"):
+    with pytest.raises(NodeError, match="Check that the URL points to a node"):
         await asyncio.to_thread(lambda: ApiClient(node.url + "/nowhere").get_status())
 
 
@@ -163,10 +163,10 @@ async def test_change_stream_resumes_after_disconnect(node: RunningNode, monkeyp
 
 async def test_retries_are_limited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client, "RETRY_DELAY_S", 0)
-    with pytest.raises(NodeError, match="No node answers"):
+    with pytest.raises(NodeError, match="Cannot connect to the node"):
         next(ApiClient("http://127.0.0.1:1").stream_changes())
     error, tries = ConnectionResetError("on purpose"), 0
     while tries < client._MAX_RETRIES:
         tries = client._wait_for_retry(tries, error)
-    with pytest.raises(NodeError, match="has broken"):
+    with pytest.raises(NodeError, match="Lost the connection"):
         client._wait_for_retry(tries, error)

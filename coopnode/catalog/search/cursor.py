@@ -31,8 +31,10 @@ class SearchCursor:
             seed, total, variant, sort_value, *rest = (int(part, 16) for part in text.split("."))
             round_number, turn, seller_key, listing_key = rest
         except ValueError:
-            raise InvalidInputError("This link to the next page is damaged. Search anew.", problem="cursor") from None
+            raise InvalidInputError(
+                "The link to the next page is invalid. Please search again.", problem="cursor"
+            ) from None
         if min(seed, sort_value, *rest) < 0 or not 0 <= variant < 5 or not 0 < total < 2**40 or seed >= 2**128:
-            raise InvalidInputError("This link to the next page is damaged. Search anew.", problem="cursor")
+            raise InvalidInputError("The link to the next page is invalid. Please search again.", problem="cursor")
         key = (-sort_value if sort is SearchSort.RELEVANCE else sort_value, round_number, turn, seller_key, listing_key)
         return cls(TieBreakShuffle(seed, total), variant, key)

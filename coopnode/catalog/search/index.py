@@ -102,7 +102,7 @@ class SearchIndex:
         *is_new* guarantees that none of the keys is indexed; skipping the deletes speeds up the initial sync.
         """
         if len(member_id) != MEMBER_ID_BYTES:
-            raise ValueError(f"a member id has {MEMBER_ID_BYTES} bytes")
+            raise ValueError(f"a member ID must be {MEMBER_ID_BYTES} bytes long")
         seller, malformed_count = member_id.hex(), 0
         documents: list[tuple[bytes, str]] = []
         for key, value in records:
@@ -216,9 +216,7 @@ class SearchIndex:
             self.is_corrupt = True
             if self._writable:
                 self._format_file.unlink(missing_ok=True)
-            raise CorruptIndexError(
-                "The search index cannot be read. It is built anew: try again in a minute."
-            ) from error
+            raise CorruptIndexError("The search index is being rebuilt. Please try again in a minute.") from error
 
     def _create_query_builder(self) -> SearchQueryBuilder:
         return SearchQueryBuilder(self._index.searcher(), self._schema, self._analyzer)
@@ -248,7 +246,7 @@ class SearchIndex:
                 return self._open()
         except (OSError, ValueError) as error:
             raise CorruptIndexError("The search index cannot be read.") from error
-        raise CorruptIndexError("The search index is of another format.")
+        raise CorruptIndexError("The search index has an incompatible format.")
 
     def _open(self) -> tantivy.Index:
         index = tantivy.Index(self._schema, str(self._directory))

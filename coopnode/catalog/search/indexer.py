@@ -138,9 +138,7 @@ class SearchIndexer:
             try:
                 await self._index_changes()
             except Exception as error:
-                log.error(
-                    "the search index has stopped, and is brought up to date as soon as the disk lets it: %r", error
-                )
+                log.error("Search indexing failed and will be retried: %r", error)
             await asyncio.sleep(RETRY_DELAY_S)
             with suppress(Exception):  # The next use of the index reports the error.
                 await self._run_on_writer(self._reopen_index)
@@ -196,7 +194,7 @@ class SearchIndexer:
     def _on_job_done(self, future: asyncio.Future[None]) -> None:
         self._jobs.discard(future)
         if not future.cancelled() and future.exception() is not None:
-            log.error("a change could not be indexed: %r", future.exception())
+            log.error("Could not index a change: %r", future.exception())
             self._dirty.set()
 
     async def catch_up(self) -> None:
@@ -351,7 +349,7 @@ class SearchIndexer:
 
     def _refresh_when_idle(self) -> None:
         if self.index.is_corrupt:
-            raise CorruptIndexError("a search has found it damaged")
+            raise CorruptIndexError("a search detected index corruption")
         if self._searchable_seq == self._seq > self.index.checkpoint:
             self._commit()
         else:

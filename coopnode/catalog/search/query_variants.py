@@ -21,7 +21,7 @@ ALL_TERMS, ALL_BUT_ONE_TERM, ANY_TERM, SYNONYMS, RELAXED_SYNONYMS = range(5)
 SYNONYM_THRESHOLD = 5
 """With fewer literal matches than this, synonym matches are included."""
 _FALLBACK_ORDER = (ALL_TERMS, SYNONYMS, RELAXED_SYNONYMS, ALL_BUT_ONE_TERM, ANY_TERM)
-_LITERAL_COMPONENT = ScoreComponent("words", ranking.LITERAL_MATCH_SCORE, "It has the very words that were typed.")
+_LITERAL_COMPONENT = ScoreComponent("words", ranking.LITERAL_MATCH_SCORE, "It contains your exact search words.")
 
 
 class QueryVariants:

@@ -114,8 +114,8 @@ def explain_seller_score(
     criteria_text = "one criterion" if criteria_count == 1 else f"{criteria_count} criteria"
     texts = (
         ("rank_near", f"The seller is {(distance_m or 0) / 1000:.1f} km away."),
-        ("rank_criterion", f"Members attest it {criteria_text}."),
-        ("rank_fresh", "The seller has confirmed its catalogue within a day."),
+        ("rank_criterion", f"Members attest that the seller meets {criteria_text}."),
+        ("rank_fresh", "The seller confirmed its catalog within the last day."),
     )
     return tuple(ScoreComponent(name, score, text) for score, (name, text) in zip(scores, texts, strict=True) if score)
 
@@ -133,7 +133,7 @@ def explain_score(
     code_score = CODE_MATCH_SCORE * (not codes.isdisjoint(query_codes)) + sum(
         TOKEN_CODE_MATCH_SCORE for group in groups if not codes.isdisjoint(group.codes)
     )
-    components = [ScoreComponent("code", code_score, "It has the article number that was typed.")] if code_score else []
+    components = [ScoreComponent("code", code_score, "The product code matches your search.")] if code_score else []
     terms = [term for group in groups for term in group.terms]
     if not terms:
         return tuple(components)
@@ -147,8 +147,8 @@ def explain_score(
     term_count = len(terms)
     for name, weight, field_words, field_label in (
         ("rank_title", weights.title, analyzed.title, "in the title"),
-        ("rank_label", weights.label, analyzed.label, "in brand, category or tags"),
-        ("rank_text", weights.text, analyzed.text, "in the text"),
+        ("rank_label", weights.label, analyzed.label, "in the brand, category or tags"),
+        ("rank_text", weights.text, analyzed.text, "in the description"),
     ):
         percents = [_get_match_percent(term, field_words, analyzed.language) for term in scored_terms]
         if score := sum(score_term(weight, match_percent, term_count) for match_percent in percents):
@@ -159,16 +159,16 @@ def explain_score(
         _get_match_percent(term, {analyzed.subject}, analyzed.language, is_full_field=False) for term in terms
     ):
         components.append(
-            ScoreComponent("rank_subject", weights.subject * percent, f"It is about '{analyzed.subject}'.")
+            ScoreComponent(
+                "rank_subject", weights.subject * percent, f"The main word of the title is '{analyzed.subject}'."
+            )
         )
         score = score_brevity(weights, percent, term_count, analyzed.length)
         extra_words = analyzed.length - min(term_count, analyzed.length)
-        components.append(
-            ScoreComponent("rank_brief", score, f"The title says that with {extra_words or 'no'} more words.")
-        )
+        components.append(ScoreComponent("rank_brief", score, f"The title has {extra_words or 'no'} additional words."))
     if score := score_proximity(weights.together, terms, analyzed.title_sequence):
         components.append(
-            ScoreComponent("rank_together", score, "Words that belong together stand together in the title.")
+            ScoreComponent("rank_together", score, "Your search words appear next to each other in the title.")
         )
     return tuple(components)
 
@@ -262,7 +262,7 @@ def _describe_matches(terms: Sequence[QueryTerm], percents: Sequence[int]) -> st
     similar = [f"'{term.word}'" for term, percent in zip(terms, percents, strict=True) if 0 < percent < 100]
     phrases = [f"{', '.join(exact)} {'stands' if len(exact) == 1 else 'stand'}"] if exact else []
     if similar:
-        phrases.append(f"a word like {', '.join(similar)} stands")
+        phrases.append(f"a word similar to {', '.join(similar)} appears")
     text = " and ".join(phrases)
     return text[0].upper() + text[1:]
 

@@ -98,7 +98,7 @@ class StockIndexer:
             try:
                 self._database.read(self._save_snapshot, stream)
             except (OSError, StorageError) as error:
-                log.warning("what is in stock was not written down, so the next start takes longer: %s", error)
+                log.warning("Could not save the stock snapshot; the next start will be slower: %s", error)
                 return
             yield
 

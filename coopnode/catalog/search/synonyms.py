@@ -160,7 +160,9 @@ class ProductThesaurus:
         for concept, columns in enumerate(rows):
             child_names = [child_name.strip() for child_name in columns[3].split(",")] if len(columns) > 3 else []
             if unknown := [child_name for child_name in child_names if child_name not in ids_by_name]:
-                raise ValueError(f"{columns[0].strip()!r} has kinds that no line begins with: {', '.join(unknown)}")
+                raise ValueError(
+                    f"{columns[0].strip()!r} lists narrower concepts that are not defined: {', '.join(unknown)}"
+                )
             children[concept] = tuple(ids_by_name[child_name] for child_name in child_names)
         for concept in children:
             descendants, pending = {concept}, [concept]
@@ -244,7 +246,9 @@ def _iter_rows(text: str) -> Iterator[tuple[int, list[str]]]:
         elif not line.startswith("#"):
             columns = line.split("|")
             if not len(LANGUAGES) <= len(columns) <= len(LANGUAGES) + 1:
-                raise ValueError(f"a thing has its names in {len(LANGUAGES)} languages, and perhaps kinds: {line!r}")
+                raise ValueError(
+                    f"expected names in {len(LANGUAGES)} languages and optional narrower concepts: {line!r}"
+                )
             yield paragraph, columns
 
 
@@ -252,5 +256,5 @@ def _parse_name(concept: int, text: str, language: str) -> ConceptName:
     plain = text.removeprefix("~")
     tokens = tuple(word for word in tokenizer.split_words(tokenizer.fold_text(plain)) if word not in STOP_WORDS)
     if not 0 < len(tokens) <= _MAX_NAME_WORDS:
-        raise ValueError(f"a name has one to {_MAX_NAME_WORDS} words: {text!r}")
+        raise ValueError(f"a name must have 1 to {_MAX_NAME_WORDS} words: {text!r}")
     return ConceptName(concept, plain, tokens, language, plain != text)

@@ -23,9 +23,14 @@ from coopnode.common.errors import InvalidInputError, NodeError
 
 @click.command()
 @click.argument("place", type=click.Path(path_type=Path))
-@click.option("--passphrase", "sealed", is_flag=True, help=f"Seal the backup; asks, or takes {PASSPHRASE_ENV_VAR}.")
-@click.option("--keep", type=click.IntRange(1), help="Remove older backups in the folder until so many are left.")
-@click.option("--check", is_flag=True, help="Make none: read the backup PLACE whole and say whether it is good.")
+@click.option(
+    "--passphrase",
+    "sealed",
+    is_flag=True,
+    help=f"Encrypt the backup. Prompts for a passphrase, or reads {PASSPHRASE_ENV_VAR}.",
+)
+@click.option("--keep", type=click.IntRange(1), help="Keep only this many backups in the directory.")
+@click.option("--check", is_flag=True, help="Verify the backup at PLACE instead of creating one.")
 @json_option
 @with_examples(
     "coopnode backup mill.backup",
@@ -40,11 +45,11 @@ def backup(state: CliContext, *, place: Path, sealed: bool, keep: int | None, ch
     """
     if check:
         if sealed or keep is not None:
-            raise InvalidInputError("--check makes no backup: leave --passphrase and --keep out.")
+            raise InvalidInputError("--check cannot be combined with --passphrase or --keep.")
         _verify_backup(place, as_json=as_json)
         return
     if keep is not None and not place.is_dir():
-        raise InvalidInputError("--keep needs a folder of backups as PLACE.")
+        raise InvalidInputError("--keep requires PLACE to be a directory.")
     state.data_dir.check_exists()
     from coopnode.common.environment import Environment
     from coopnode.core import keystore
@@ -57,13 +62,15 @@ def backup(state: CliContext, *, place: Path, sealed: bool, keep: int | None, ch
     if as_json:
         output.print_json({"file": str(file), "bytes": file.stat().st_size, "removed": list(map(str, removed))})
         return
-    output.print_line(f"The backup is made: {file} ({file.stat().st_size / 1e6:,.1f} MB).")
+    output.print_line(f"Backup created: {file} ({file.stat().st_size / 1e6:,.1f} MB).")
     if removed:
-        output.print_line(f"Removed {len(removed)} older.")
+        output.print_line(f"Older backups removed: {len(removed)}.")
     if not sealed and not keystore.is_encrypted(state.data_dir.keys):
-        output.print_line("Whoever has this file has your keys. Lock it away, or seal the next with --passphrase.")
+        output.print_line("This file contains your unencrypted keys. Store it securely, or use --passphrase next time.")
     if (state.data_dir.path / "hosted").is_dir():
-        output.print_line("Sellers that you host are not in it: each has a folder in `hosted`, which --home names.")
+        output.print_line(
+            "Hosted sellers are not included. Back up each directory in `hosted` separately, using --home."
+        )
 
 
 def _verify_backup(file: Path, *, as_json: bool) -> None:
@@ -75,7 +82,7 @@ def _verify_backup(file: Path, *, as_json: bool) -> None:
     if as_json:
         output.print_json({"name": info.name, "member": info.member, "coop": info.coop, "made_ms": info.created_at_ms})
     else:
-        output.print_line(f"This backup is good: '{info.name}', {info.created_at_text}.")
+        output.print_line(f"Backup is valid: '{info.name}', {info.created_at_text}.")
 
 
 @click.command()
@@ -101,16 +108,18 @@ def restore(state: CliContext, *, file: Path, folder: Path | None, as_json: bool
         before = None if result.previous_path is None else str(result.previous_path)
         output.print_json({"folder": str(target.path), "member": result.info.member, "before": before})
         return
-    output.print_line(f"'{result.info.name}' is back in {target.path}, as it was on {result.info.created_at_text}.")
+    output.print_line(
+        f"Restored '{result.info.name}' to {target.path} from the backup of {result.info.created_at_text}."
+    )
     if result.previous_path is not None:
-        output.print_line(f"What was there before is in {result.previous_path}. Delete it when you are sure.")
+        output.print_line(
+            f"The previous data was moved to {result.previous_path}. Delete it when you no longer need it."
+        )
     if result.kept_existing_keys:
-        output.print_line("The keys that were there are later than those of the backup, so they stay.")
+        output.print_line("The existing keys are newer than those in the backup and were kept.")
     output.print_line()
     output.print_line("Next: `coopnode run`. If this node still runs on another machine, stop it there first.")
     output.print_line(
-        "It asks up to three other members what they last heard of you, takes back what you have published since,"
+        "The node asks up to three peers for your latest data and recovers what you published after the backup,"
     )
-    output.print_line(
-        "and goes on from there. Letters, orders and ballots come back as well. `coopnode status` shows how far it is."
-    )
+    output.print_line("including messages, orders and ballots. Run `coopnode status` to follow its progress.")

@@ -34,22 +34,22 @@ def list_brands(state: CliContext, *, as_json: bool) -> None:
         )
         output.print_line()
     if not response["brands"]:
-        output.print_line("The co-op has no brand. Stewards make them: `coopnode vote propose --elect steward`.")
+        output.print_line(
+            "The co-op has no brands. Stewards create them; elect one with `coopnode vote propose --elect steward`."
+        )
 
 
 @brand.command("set")
 @click.argument("name")
-@click.option("--text", help="What it stands for.")
-@click.option("--guide", help="The page of the co-op that tells what goods must meet, by its name.")
-@click.option("--mark", help="The address of a picture that stands beside goods.")
+@click.option("--text", help="Description of the brand.")
+@click.option("--guide", help="Name of the guide that describes the brand's requirements.")
+@click.option("--mark", help="URL of the logo shown next to products.")
 @json_option
 @with_examples("coopnode brand set 'Valley Bread' --text 'Baked here, from grain grown here' --guide valley-bread")
 @pass_state
 def set_brand(state: CliContext, /, name: str, *, as_json: bool, **said: str | None) -> None:
     """Create or update the brand NAME."""
-    _print_result(
-        state.call_and_broadcast("brand.set", name=name, **said), f"'{name}' is a brand of the co-op.", as_json=as_json
-    )
+    _print_result(state.call_and_broadcast("brand.set", name=name, **said), f"Saved brand '{name}'.", as_json=as_json)
 
 
 @brand.command("remove")
@@ -59,23 +59,23 @@ def set_brand(state: CliContext, /, name: str, *, as_json: bool, **said: str | N
 @pass_state
 def remove_brand(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove the brand NAME."""
-    _print_result(state.call_and_broadcast("brand.remove", brand=name), f"'{name}' is gone.", as_json=as_json)
+    _print_result(state.call_and_broadcast("brand.remove", brand=name), f"Removed '{name}'.", as_json=as_json)
 
 
 @brand.command("allow")
 @click.argument("name")
 @click.argument("member")
-@click.option("--category", default="", help="Only articles of this category, such as 'Food > Bread'.")
-@click.option("--tag", default="", help="Only articles with this tag.")
-@click.option("--sku", "skus", multiple=True, help="Only this article. May be repeated.")
-@click.option("--until", default="", help="Last day, such as 2027-12-31.")
+@click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
+@click.option("--tag", default="", help="Limit to products with this tag.")
+@click.option("--sku", "skus", multiple=True, help="Limit to this product. Repeatable.")
+@click.option("--until", default="", help="Last valid day, such as 2027-12-31.")
 @json_option
 @with_examples("coopnode brand allow 'Valley Bread' 'The Mill' --category 'Food > Bread' --until 2027-12-31")
 @pass_state
 def grant_brand_license(state: CliContext, /, name: str, member: str, *, as_json: bool, **said: Any) -> None:
     """License the brand NAME to MEMBER."""
     response = state.call_and_broadcast("brand.allow", brand=name, member=member, **said)
-    _print_result(response, f"{member} may put goods under '{name}'.", as_json=as_json)
+    _print_result(response, f"Licensed '{name}' to {member}.", as_json=as_json)
 
 
 @brand.command("forbid")
@@ -87,7 +87,7 @@ def grant_brand_license(state: CliContext, /, name: str, member: str, *, as_json
 def revoke_brand_license(state: CliContext, name: str, member: str, *, as_json: bool) -> None:
     """Revoke MEMBER's license for the brand NAME."""
     response = state.call_and_broadcast("brand.forbid", brand=name, member=member)
-    _print_result(response, f"No node shows the mark of '{name}' on goods of {member} any more.", as_json=as_json)
+    _print_result(response, f"Revoked the license of {member} for '{name}'.", as_json=as_json)
 
 
 def _format_scope(grant: dict[str, Any]) -> str:

@@ -11,9 +11,9 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 CHARTERS = {
     "worker": "businesses that know each other; everybody votes",
     "retail": "shops and their customers' co-ops, with hundreds of members or more",
-    "food": "growers, makers and shops of food that vouch for each other",
+    "food": "food growers, producers and shops that attest to each other's standards",
     "distributors": "wholesalers and importers; newcomers are admitted by vote",
-    "fast": "for trying out: decisions take seconds; not for real votes",
+    "fast": "for testing only: decisions take seconds",
 }
 """Duplicated from the charter presets, which are too slow to import for `--help`."""
 
@@ -33,7 +33,7 @@ def coop() -> None:
     default="worker",
     show_default=True,
     type=click.Choice(list(CHARTERS)),
-    help="How the co-op decides to begin with; see below.",
+    help="Initial decision rules; see below.",
 )
 @json_option
 @with_examples("coopnode coop found 'Valley Traders'", "coopnode coop found 'Green Valley' --charter food")
@@ -47,14 +47,16 @@ def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) ->
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"The co-op '{response['coop']}' is founded; its id is {response['coop_id']}.")
-    output.print_line(f"Charter '{charter}': {CHARTERS[charter]}. `coopnode policy` shows all of it.")
-    output.print_line("Next: `coopnode run`, then `coopnode coop invite` for each business that shall join.")
+    output.print_line(f"Created the co-op '{response['coop']}' with ID {response['coop_id']}.")
+    output.print_line(f"Charter '{charter}': {CHARTERS[charter]}. Run `coopnode policy` for details.")
+    output.print_line("Next: `coopnode run`, then `coopnode coop invite` for each business you want to invite.")
 
 
 @coop.command("invite")
-@click.option("--uses", default=1, show_default=True, type=click.IntRange(1, 100), help="How many may join with it.")
-@click.option("--days", default=14, show_default=True, type=click.IntRange(1, 366), help="How long it holds.")
+@click.option(
+    "--uses", default=1, show_default=True, type=click.IntRange(1, 100), help="Number of times it can be used."
+)
+@click.option("--days", default=14, show_default=True, type=click.IntRange(1, 366), help="Days until it expires.")
 @json_option
 @with_examples("coopnode coop invite --uses 3 --days 7")
 @pass_state
@@ -66,23 +68,21 @@ def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool)
         return
     audience = "one business" if uses == 1 else f"{uses} businesses"
     output.print_note(
-        f"Good for {audience}, for {output.pluralize(days, 'day')}; it leads to {', '.join(response['endpoints'])}."
+        f"Valid for {audience}, for {output.pluralize(days, 'day')}; it points to {', '.join(response['endpoints'])}."
     )
     if response["only_here"]:
         output.print_note(
-            "That address works on this machine only. To invite somebody from elsewhere, set 'public_url' in the "
-            "settings of this node first: docs/how-to.md, “Be reached by others”."
+            "That address only works on this machine. To invite someone elsewhere, set 'public_url' in this "
+            "node's settings first."
         )
     if response["admission"] == "vote":
-        output.print_note(
-            "This co-op admits by vote: whoever applies with it is listed by `coopnode coop applications`."
-        )
+        output.print_note("This co-op admits members by vote. Run `coopnode coop applications` to list applicants.")
     output.print_line(response["invitation"])
 
 
 @coop.command("join")
 @click.argument("invitation")
-@click.option("--associate", is_flag=True, help="Trade without a vote.")
+@click.option("--associate", is_flag=True, help="Join as a non-voting associate.")
 @json_option
 @with_examples("coopnode coop join coopnode:...")
 @pass_state
@@ -92,13 +92,13 @@ def join_coop(state: CliContext, invitation: str, *, associate: bool, as_json: b
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"This is the co-op '{response['coop']}' with {output.pluralize(response['members'], 'member')}.")
+    output.print_line(f"Found the co-op '{response['coop']}' with {output.pluralize(response['members'], 'member')}.")
     if response["state"] == "member":
         output.print_line("This node is a member.")
     else:
-        by_vote = " The members vote on it." if response["admission"] == "vote" else ""
-        output.print_line(f"The application is handed in.{by_vote}")
-        output.print_line("Next: `coopnode run`; `coopnode status` says when you are admitted.")
+        by_vote = " The members will vote on it." if response["admission"] == "vote" else ""
+        output.print_line(f"Application submitted.{by_vote}")
+        output.print_line("Next: `coopnode run`. `coopnode status` shows when you have been admitted.")
 
 
 @coop.command("show")
@@ -111,7 +111,7 @@ def show_coop(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"{response['coop']} ({response['coop_id']}), minute book at page {response['page']}")
+    output.print_line(f"{response['coop']} ({response['coop_id']}), latest block {response['page']}")
     output.print_members(response["members"])
 
 

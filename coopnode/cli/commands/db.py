@@ -26,7 +26,7 @@ def db() -> None:
 
 @db.command()
 @click.argument("to", nargs=-1, required=True, metavar="[FROM] TO")
-@click.option("--replace", is_flag=True, help="Throw away what a node has left there before.")
+@click.option("--replace", is_flag=True, help="Discard existing node data in the target database.")
 @json_option
 @with_examples("coopnode store migrate postgresql://coopnode@db.example/hub", "coopnode store migrate postgres sqlite")
 @pass_state
@@ -46,7 +46,7 @@ def migrate(state: CliContext, *, to: tuple[str, ...], replace: bool, as_json: b
     data_dir.check_exists()
     kind = POSTGRES if config.load_config(data_dir.config).store else SQLITE
     if sources not in ([], [kind]):
-        raise InvalidInputError(f"The database of this node is in {kind}: say that as FROM, or only where to.")
+        raise InvalidInputError(f"This node's database is in {kind}. Use that as FROM, or omit FROM.")
     if SocketRpcClient.find(data_dir) is not None:
         raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
     with data_dir.lock():
@@ -54,11 +54,11 @@ def migrate(state: CliContext, *, to: tuple[str, ...], replace: bool, as_json: b
     if as_json:
         output.print_json({"rows": rows, "before": None if previous_path is None else str(previous_path)})
         return
-    output.print_line(f"All {rows:,} rows are there, and every catalogue is as it was signed. Next: `coopnode run`.")
+    output.print_line(f"Copied {rows:,} rows and verified all catalogs. Next: `coopnode run`.")
     if previous_path is not None:
-        output.print_line(f"The old database lies in {previous_path}. Delete it when nothing is missing.")
+        output.print_line(f"The old database was moved to {previous_path}. Delete it when you no longer need it.")
     else:
-        output.print_line("The old database is still in PostgreSQL. Drop it there when nothing is missing.")
+        output.print_line("The old database is still in PostgreSQL. Drop it when you no longer need it.")
 
 
 def _resolve_target(target: str) -> str:
@@ -71,9 +71,7 @@ def _resolve_target(target: str) -> str:
         return target
     if target == POSTGRES and os.environ.get("PGDATABASE"):
         return dsn.build_dsn_from_environment()
-    raise InvalidInputError(
-        f"Say where to: an address that begins with postgresql://, {POSTGRES} where PGDATABASE is set, or {SQLITE}."
-    )
+    raise InvalidInputError(f"Invalid target: use a postgresql:// URL, {POSTGRES} if PGDATABASE is set, or {SQLITE}.")
 
 
 def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool) -> tuple[int, Path | None]:
@@ -84,9 +82,9 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
 
     current_url = config.load_config(data_dir.config).store
     if current_url == target_url:
-        raise InvalidInputError("The database of this node is there already.")
+        raise InvalidInputError("This node already uses that database.")
     if os.environ.get(f"{config.ENV_PREFIX}STORE") is not None:
-        raise NodeError("COOPNODE_STORE in the environment says where the database is. Take it out there first.")
+        raise NodeError("The database is set by the environment variable COOPNODE_STORE. Unset it first.")
     staging_path = data_dir.database.with_name("node.db.moving")
     source = open_database(data_dir.database, current_url)
     try:

@@ -15,8 +15,8 @@ from coopnode.cli.context import with_examples
 
 
 @click.command()
-@click.option("--once", is_flag=True, help="Check everything that is shown, then end: exit code 0 if all of it held.")
-@click.option("--folder", type=click.Path(path_type=Path, file_okay=False), help="Where the demo keeps its data.")
+@click.option("--once", is_flag=True, help="Run all checks and exit, with code 0 if they pass.")
+@click.option("--folder", type=click.Path(path_type=Path, file_okay=False), help="Directory for the demo's data.")
 @with_examples("coopnode demo", "coopnode demo --once")
 def demo(folder: Path | None, *, once: bool) -> None:
     """Run a demo co-op of five shops on this machine.
@@ -42,7 +42,7 @@ def demo(folder: Path | None, *, once: bool) -> None:
                 (">seconds", "step"), [(f"{elapsed_s:.2f}", name) for name, elapsed_s in scenario.timings]
             )
             if once:
-                output.print_line("All of it held.")
+                output.print_line("All checks passed.")
                 return
             _wait_for_interrupt(scenario.check_alive)
         except DemoFailedError as error:

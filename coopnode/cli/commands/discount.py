@@ -11,7 +11,7 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
 
-AUDIENCE_LABELS = {"members": "all members", "mutual": "who gives as much back"}
+AUDIENCE_LABELS = {"members": "all members", "mutual": "members who reciprocate"}
 
 
 @click.group()
@@ -22,18 +22,18 @@ def discount() -> None:
 
 @discount.command("set")
 @click.argument("name")
-@click.option("--percent", default="", help="So much off the price, such as 10 or 7.5.")
-@click.option("--price", default="", help="Or what a pack costs.")
-@click.option("--currency", default="", help="Of the price; without it that of the settings.")
-@click.option("--member", "members", multiple=True, help="For this member only: its id. May be repeated.")
-@click.option("--criterion", default="", help="For members that are attested this criterion.")
-@click.option("--mutual", is_flag=True, help="For members that take as much off everything for you.")
-@click.option("--category", default="", help="Only articles of this category, such as 'Food > Bread'.")
-@click.option("--tag", default="", help="Only articles with this tag.")
-@click.option("--sku", "skus", multiple=True, help="Only this article. May be repeated.")
-@click.option("--from-packs", default="", help="For who takes so many.")
-@click.option("--on-steps", is_flag=True, help="Take the percentage off the price by quantity too.")
-@click.option("--until", default="", help="Last day, such as 2026-12-31.")
+@click.option("--percent", default="", help="Percentage off, such as 10 or 7.5.")
+@click.option("--price", default="", help="Fixed unit price, instead of a percentage.")
+@click.option("--currency", default="", help="Currency of the price. Default: the configured currency.")
+@click.option("--member", "members", multiple=True, help="Limit to the member with this ID. Repeatable.")
+@click.option("--criterion", default="", help="Limit to members attested for this criterion.")
+@click.option("--mutual", is_flag=True, help="Limit to members who give you the same discount on everything.")
+@click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
+@click.option("--tag", default="", help="Limit to products with this tag.")
+@click.option("--sku", "skus", multiple=True, help="Limit to this product. Repeatable.")
+@click.option("--from-packs", default="", help="Minimum quantity.")
+@click.option("--on-steps", is_flag=True, help="Also apply the percentage to price tiers.")
+@click.option("--until", default="", help="Last valid day, such as 2026-12-31.")
 @json_option
 @with_examples(
     "coopnode discount set 'Among neighbours' --percent 10",
@@ -44,10 +44,10 @@ def set_discount(state: CliContext, /, name: str, *, criterion: str, mutual: boo
     """Create or replace the member discount NAME."""
     chosen = {"criterion": bool(criterion), "mutual": mutual, "named": bool(said["members"])}
     if sum(chosen.values()) > 1:
-        raise InvalidInputError("Give only one of --member, --criterion and --mutual.")
+        raise InvalidInputError("Use only one of --member, --criterion and --mutual.")
     audience = next((kind for kind, is_chosen in chosen.items() if is_chosen), "members")
     response = state.call("discount.set", name=name, who=audience, criterion=criterion, **said)
-    output.print_published(response, f"Members get '{name}' from now on. Guests see nothing of it.", as_json=as_json)
+    output.print_published(response, f"Saved discount '{name}'. It is visible to members only.", as_json=as_json)
 
 
 @discount.command("list")
@@ -61,16 +61,16 @@ def list_discounts(state: CliContext, *, as_json: bool) -> None:
         output.print_json(response)
         return
     if response["discounts"]:
-        output.print_table(("discount", ">takes off", "for", "on"), map(_format_row, response["discounts"]))
+        output.print_table(("discount", ">amount", "for", "on"), map(_format_row, response["discounts"]))
     else:
-        output.print_line("You give members no discount so far: `coopnode discount set` does.")
+        output.print_line("No discounts yet. Add one with `coopnode discount set`.")
     if response["offered"]:
         output.print_line()
         rows = (
             (entry["member_name"], entry["name"], _format_amount(entry), _format_scope(entry))
             for entry in response["offered"]
         )
-        output.print_table(("you get from", "discount", ">takes off", "on"), rows)
+        output.print_table(("offered by", "discount", ">amount", "on"), rows)
     output.print_publishing_status(response)
 
 
@@ -82,7 +82,7 @@ def list_discounts(state: CliContext, *, as_json: bool) -> None:
 def remove_discount(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a discount."""
     response = state.call("discount.remove", name=name)
-    output.print_published(response, f"'{name}' is gone.", as_json=as_json)
+    output.print_published(response, f"Removed '{name}'.", as_json=as_json)
 
 
 def _format_row(entry: dict[str, Any]) -> tuple[str, ...]:
@@ -98,7 +98,7 @@ def _format_amount(entry: dict[str, Any]) -> str:
 def _format_scope(entry: dict[str, Any]) -> str:
     parts = [" > ".join(entry["category"] or ()), entry["tag"] or "", ", ".join(entry["skus"] or ())]
     if entry["from_packs"]:
-        parts.append(f"from {entry['from_packs']} packs on")
+        parts.append(f"minimum quantity {entry['from_packs']}")
     if entry["until_ms"]:
         day = datetime.fromtimestamp(entry["until_ms"] / 1_000, UTC).strftime("%Y-%m-%d")
         parts.append(f"until {day}{' (over)' if entry['is_over'] else ''}")

@@ -30,8 +30,8 @@ STATUS_LABELS = {"good": "ok", "note": "note", "wrong": "WRONG"}
 
 
 @click.command()
-@click.option("--repair", is_flag=True, help="Mend what can be mended. The node must be stopped.")
-@click.option("--long", is_flag=True, help="Look at all of a large database, however long that takes.")
+@click.option("--repair", is_flag=True, help="Repair what can be repaired. The node must be stopped.")
+@click.option("--long", is_flag=True, help="Check the whole database, with no time limit.")
 @json_option
 @with_examples("coopnode doctor", "coopnode doctor --repair")
 @pass_state
@@ -97,14 +97,14 @@ def _run_checks(
     report = run_checks(data_dir, env, key_passphrase, timeout_s)
     findings = list(report.results)
     if client is None:
-        findings.append(note_result("node", "The node does not run.", "Start it with `coopnode run`."))
+        findings.append(note_result("node", "The node is not running.", "Start it with `coopnode run`."))
     else:
         try:
             response = client.call("status")
         except NodeError as error:
             findings.append(error_result("node", str(error), "Stop it with `coopnode stop`, and start it again."))
         else:
-            findings.append(ok_result("node", f"The node runs at {response['url']}."))
+            findings.append(ok_result("node", f"The node is running at {response['url']}."))
             findings += [error_result("node", alert["text"], "") for alert in response["alarms"]]
             findings += [note_result("node", text) for text in response["vitals"]["reasons"]]
     try:
@@ -131,4 +131,4 @@ def _print_findings(repairs: tuple[str, ...], findings: list[CheckResult], *, is
         output.print_line(text)
     for finding in sorted(findings, key=lambda finding: ("wrong", "note", "good").index(finding.status.value)):
         output.print_line(f"{STATUS_LABELS[finding.status.value]:5}  {finding.message} {finding.advice}".rstrip())
-    output.print_line("Nothing is wrong." if is_healthy else "Something is wrong: see above what to do.")
+    output.print_line("No problems found." if is_healthy else "Problems found. See the suggested fixes above.")

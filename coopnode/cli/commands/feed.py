@@ -18,14 +18,14 @@ CREDENTIALS_ENV_VAR = "COOPNODE_FEED_CREDENTIALS"
 _SHOP_KINDS = ("woocommerce", "shopify", "odoo")
 _OUTCOME_LABELS = {
     "done": "published",
-    "same": "nothing new",
-    "asks": "stopped, asks you",
+    "same": "no changes",
+    "asks": "needs confirmation",
     "failed": "failed",
     "tried": "dry run",
 }
 
 
-_SALE_STATUS_LABELS = {"told": "knows", "waits": "does not know yet", "given-up": "was not told"}
+_SALE_STATUS_LABELS = {"told": "knows", "waits": "pending", "given-up": "not delivered"}
 
 
 @click.group()
@@ -37,19 +37,21 @@ def feed() -> None:
 @feed.command("add")
 @click.argument("name")
 @click.argument("address")
-@click.option("--kind", default="", help="file, folder, url, woocommerce, shopify or odoo; else by the address.")
-@click.option("--every", type=int, help="Seconds between two looks; else 5 for files and 900 for others.")
+@click.option(
+    "--kind", default="", help="file, folder, url, woocommerce, shopify or odoo. Default: inferred from the address."
+)
+@click.option("--every", type=int, help="Polling interval in seconds. Default: 5 for files, otherwise 900.")
 @click.option(
     "--missing",
     default="remove",
     show_default=True,
-    help="What becomes of articles that the source has no more: remove, sold-out or keep.",
+    help="How to handle products missing from the source: remove, sold-out or keep.",
 )
-@click.option("--format", "form", default="auto", show_default=True, help="How a file is read, as in `stock import`.")
-@click.option("--currency", default="", help="Currency of prices that name none; without it that of the settings.")
-@click.option("--database", default="", help="Which database, where an Odoo server has several.")
-@click.option("--credentials", "asks", is_flag=True, help="Ask for credentials; for shops that is so anyway.")
-@click.option("--replace", "replaces", is_flag=True, help="Change a feed that is there already.")
+@click.option("--format", "form", default="auto", show_default=True, help="File format, as in `stock import`.")
+@click.option("--currency", default="", help="Currency for prices without one. Default: the configured currency.")
+@click.option("--database", default="", help="Database name, if the Odoo server has several.")
+@click.option("--credentials", "asks", is_flag=True, help="Prompt for credentials. Always on for web shops.")
+@click.option("--replace", "replaces", is_flag=True, help="Replace an existing feed.")
 @json_option
 @with_examples(
     "coopnode feed add till /srv/till/stock.csv --missing sold-out",
@@ -79,7 +81,7 @@ def add_feed(
         output.print_json(response)
         return
     output.print_line(
-        f"The feed {name} reads from {response['address']}. `coopnode feed run {name} --dry-run` shows what it brings."
+        f"Added feed {name} for {response['address']}. Preview it with `coopnode feed run {name} --dry-run`."
     )
 
 
@@ -88,9 +90,7 @@ def _read_credentials(*, prompt: bool) -> str:
     if credentials or not prompt:
         return credentials
     if not (sys.stdin and sys.stdin.isatty()):
-        raise NodeError(
-            f"This feed needs credentials: type the command in a terminal, or put them into {CREDENTIALS_ENV_VAR}."
-        )
+        raise NodeError(f"This feed needs credentials. Run the command in a terminal, or set {CREDENTIALS_ENV_VAR}.")
     return str(click.prompt("Credentials (key:secret, or a token)", hide_input=True, err=True))
 
 
@@ -124,16 +124,16 @@ def show_feed(state: CliContext, name: str, *, as_json: bool) -> None:
         output.print_json(response)
         return
     output.print_line(f"{name}: {response['kind']}, {response['address']}")
-    output.print_line(f"Looked at every {response['every_s']} s; missing articles: {response['missing']}")
+    output.print_line(f"Polled every {response['every_s']} s; missing products: {response['missing']}")
     output.print_line(f"Credentials: {'sealed' if response['has_credentials'] else 'none'}")
     output.print_line(
-        f"Brought: {output.pluralize(response['articles'], 'article')}; stands: {_format_status(response)}"
+        f"Imported: {output.pluralize(response['articles'], 'article')}; status: {_format_status(response)}"
     )
 
 
 @feed.command("run")
 @click.argument("name")
-@click.option("--dry-run", is_flag=True, help="Change nothing; say what would change, article by article.")
+@click.option("--dry-run", is_flag=True, help="Show what would change for each product, without changing it.")
 @json_option
 @with_examples("coopnode feed run till --dry-run", "coopnode feed run till")
 @pass_state
@@ -158,7 +158,7 @@ def accept_feed_changes(state: CliContext, name: str, *, as_json: bool) -> None:
 
 @feed.command("pause")
 @click.argument("name")
-@click.option("--end", is_flag=True, help="Let it go on.")
+@click.option("--end", is_flag=True, help="Resume the feed.")
 @json_option
 @with_examples("coopnode feed pause till", "coopnode feed pause till --end")
 @pass_state
@@ -183,13 +183,13 @@ def remove_feed(state: CliContext, name: str, *, as_json: bool) -> None:
         output.print_json(response)
         return
     output.print_line(
-        f"The feed {name} is gone. Its {output.pluralize(response['articles'], 'article')} stay in your stock."
+        f"Removed feed {name}. Its {output.pluralize(response['articles'], 'article')} remain in your inventory."
     )
 
 
 @feed.command("log")
 @click.argument("name")
-@click.option("--limit", default=20, show_default=True, type=click.IntRange(1, 200), help="How many runs to show.")
+@click.option("--limit", default=20, show_default=True, type=click.IntRange(1, 200), help="Number of runs to show.")
 @json_option
 @with_examples("coopnode feed log till")
 @pass_state
@@ -207,7 +207,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
         for entry in response["runs"]
     ]
     if rows:
-        output.print_table(("when", "read", "what", ">new", ">changed", ">gone", ">bad rows"), rows)
+        output.print_table(("when", "read", "what", ">new", ">changed", ">gone", ">invalid rows"), rows)
     for entry in response["runs"][:1]:
         _print_problems(name, entry)
     sale_rows = [
@@ -222,7 +222,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
         for entry in response["sales"]
     ]
     if sale_rows:
-        output.print_table(("sold", "sku", ">pieces", "the shop", ">left", "remark"), sale_rows)
+        output.print_table(("sold", "sku", ">pieces", "shop status", ">left", "remark"), sale_rows)
     output.print_line(f"{output.pluralize(len(rows), 'run')}.")
 
 
@@ -237,18 +237,20 @@ def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"Address: {response['address']}")
+    output.print_line(f"URL: {response['address']}")
     if response["secret"] is not None:
         output.print_line(f"Secret: {response['secret']}")
-    output.print_note("Whoever knows this address can make your node read the feed, and nothing else.")
+    output.print_note("Anyone with this URL can trigger a run of the feed, but nothing else.")
 
 
 @feed.command("sold")
 @click.argument("name")
 @click.argument("sku")
 @click.argument("pieces", type=click.IntRange(1, 1_000_000))
-@click.option("--location", default="", help="Where it was taken from; without it the main place.")
-@click.option("--sale", default="", help="A name for this sale, such as a receipt's number: with it, it counts once.")
+@click.option("--location", default="", help="Stock location. Default: the main location.")
+@click.option(
+    "--sale", default="", help="Unique reference, such as a receipt number, so that the sale counts only once."
+)
 @json_option
 @with_examples("coopnode feed sold shop RYE-1KG 2", "coopnode feed sold shop RYE-1KG 2 --sale receipt-4711")
 @pass_state
@@ -266,11 +268,9 @@ def report_sale(
     if response["stands"] == "given-up":
         raise NodeError(response["trouble"])
     if response["stands"] == "waits":
-        output.print_line(
-            f"{name} has not heard of it yet. Your node keeps trying; `coopnode feed log {name}` says how it went."
-        )
+        output.print_line(f"{name} has not been updated yet. The node keeps retrying; see `coopnode feed log {name}`.")
     elif response["left"] is None:
-        output.print_line(f"{name} does not count {sku}: nothing was changed there.")
+        output.print_line(f"{name} does not track stock for {sku}; nothing was changed.")
     else:
         output.print_line(f"{sku}: {response['left']} left.")
     if response["trouble"]:
@@ -295,9 +295,9 @@ def _print_problems(name: str, result: dict[str, Any]) -> None:
     for text in result["bad_rows"]:
         output.print_note(text)
     if result["others"]:
-        output.print_note(f"{output.pluralize(result['others'], 'record')} left alone: another feed has brought them.")
+        output.print_note(f"{output.pluralize(result['others'], 'record')} skipped: owned by another feed.")
     if result["outcome"] == "asks":
-        output.print_note(f"{result['trouble']} Nothing was changed. If that is right: coopnode feed accept {name}")
+        output.print_note(f"{result['trouble']} Nothing was changed. To confirm, run: coopnode feed accept {name}")
     elif result["trouble"] and result["outcome"] != "failed":
         output.print_note(result["trouble"])
 
@@ -312,7 +312,7 @@ def _format_status(entry: dict[str, Any]) -> str:
     if entry["paused"]:
         return "rests"
     if entry["asks"]:
-        return f"asks you: {entry['trouble']}"
+        return f"needs confirmation: {entry['trouble']}"
     if entry["failures"]:
-        return f"fails: {entry['trouble']}"
-    return "in step" if entry["last"] else "not read yet"
+        return f"failing: {entry['trouble']}"
+    return "up to date" if entry["last"] else "not run yet"

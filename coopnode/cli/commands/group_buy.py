@@ -19,17 +19,17 @@ def group_buy() -> None:
 @group_buy.command("open")
 @click.argument("member")
 @click.argument("sku")
-@click.option("--title", default="", help="What one piece is; without it the title of the article.")
-@click.option("--pieces", default=1, show_default=True, help="Into how many pieces a pack is split.")
-@click.option("--least", default=1, show_default=True, help="Packs that must come together.")
-@click.option("--days", default=14, show_default=True, help="For how long members can join.")
-@click.option("--most", default=0, help="Close as soon as so many pieces are taken.")
-@click.option("--own", default=0, help="Pieces that you take yourself.")
-@click.option("--spare", default=0, help="So many more you take at most, to fill the last pack or reach --least.")
-@click.option("--price", "price_each", default="", help="What a piece may cost at most; without it what it costs now.")
-@click.option("--may-leave", is_flag=True, help="Let members leave until the pool closes.")
-@click.option("--where", default="", help="Where the shares are fetched; without it at your address.")
-@click.option("--text", default="", help="More about it.")
+@click.option("--title", default="", help="Name of a single piece. Default: the product title.")
+@click.option("--pieces", default=1, show_default=True, help="Pieces per unit of sale.")
+@click.option("--least", default=1, show_default=True, help="Minimum number of units for the group buy to succeed.")
+@click.option("--days", default=14, show_default=True, help="Days until it closes.")
+@click.option("--most", default=0, help="Close early once this many pieces are claimed.")
+@click.option("--own", default=0, help="Pieces that you claim yourself.")
+@click.option("--spare", default=0, help="Maximum extra pieces you take to fill the last unit or reach --least.")
+@click.option("--price", "price_each", default="", help="Maximum price per piece. Default: the current price.")
+@click.option("--may-leave", is_flag=True, help="Allow members to leave until it closes.")
+@click.option("--where", default="", help="Pickup location. Default: your address.")
+@click.option("--text", default="", help="Description.")
 @json_option
 @with_examples("coopnode pool open 'Anna Mill' oil --title 'Olive oil, bottle' --pieces 12 --least 2 --own 4")
 @pass_state
@@ -43,7 +43,7 @@ def open_group_buy(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
         output.print_json(response)
         return
     output.print_line(f"Open until {output.format_time(response['closes_ms'])}: {response['pool']}")
-    output.print_line(f"A piece costs {response['most_each']['text']} at most. {response['said']}")
+    output.print_line(f"Maximum price per piece: {response['most_each']['text']}. {response['said']}")
     output.print_publishing_status(response)
 
 
@@ -89,13 +89,13 @@ def show_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"{response['title']}, from {response['owner_name']}, organised by {response['organiser_name']}")
+    output.print_line(f"{response['title']}, from {response['owner_name']}, organized by {response['organiser_name']}")
     output.print_line(
-        f"{response['taken']} pieces taken, at most {response['most_each']['text']} each. {response['said']}"
+        f"{response['taken']} pieces claimed, at most {response['most_each']['text']} each. {response['said']}"
     )
     if response["text"]:
         output.print_line(response["text"], multiline=True)
-    output.print_line(f"Fetched at: {' '.join(response['where'].split())}")
+    output.print_line(f"Pickup at: {' '.join(response['where'].split())}")
     if response["share"]:
         output.print_line(_format_own_share(response))
     if response.get("shares"):
@@ -135,12 +135,12 @@ def leave_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"You are no longer in it: {response['title']}")
+        output.print_line(f"You left the group buy: {response['title']}")
 
 
 @group_buy.command("close")
 @click.argument("pool")
-@click.option("--off", is_flag=True, help="Buy nothing: call it off.")
+@click.option("--off", is_flag=True, help="Cancel the group buy without ordering.")
 @json_option
 @with_examples("coopnode pool close olive", "coopnode pool close olive --off")
 @pass_state
@@ -159,4 +159,4 @@ def _format_own_share(response: dict[str, Any]) -> str:
         return (
             f"Your share: {output.pluralize(share['pieces'], 'piece')}, {share['total']['text']} ({share['status']})."
         )
-    return f"Your share: {output.pluralize(share['pieces'], 'piece')}, at most {unit_price} each. It is binding."
+    return f"Your share: {output.pluralize(share['pieces'], 'piece')}, at most {unit_price} each. This is binding."

@@ -19,7 +19,7 @@ def guide() -> None:
 
 
 @guide.command("list")
-@click.option("--language", default="en", show_default=True, help="In which language, where a page has several.")
+@click.option("--language", default="en", show_default=True, help="Preferred language.")
 @json_option
 @with_examples("coopnode guide list --language de")
 @pass_state
@@ -43,13 +43,15 @@ def list_guides(state: CliContext, language: str, *, as_json: bool) -> None:
         ]
         output.print_table(("page", "title", "language", ">version", "written", "by", "for"), rows)
     else:
-        output.print_line("The co-op has no pages yet. Editors write them: `coopnode vote propose --elect editor`.")
+        output.print_line(
+            "The co-op has no guides yet. Editors write them; elect one with `coopnode vote propose --elect editor`."
+        )
 
 
 @guide.command("show")
 @click.argument("name")
-@click.option("--language", default="en", show_default=True, help="In which language, if the page has several.")
-@click.option("--version", "number", type=click.IntRange(1), help="An earlier version, by its number.")
+@click.option("--language", default="en", show_default=True, help="Preferred language.")
+@click.option("--version", "number", type=click.IntRange(1), help="Number of an earlier version.")
 @json_option
 @with_examples("coopnode guide show opening-a-shop", "coopnode guide show opening-a-shop --version 1")
 @pass_state
@@ -63,7 +65,7 @@ def show_guide(state: CliContext, name: str, language: str, number: int | None, 
     output.print_line()
     output.print_line(response["text"], multiline=True)
     output.print_line()
-    columns = (">version", "written", "by", "what is new")
+    columns = (">version", "written", "by", "changes")
     output.print_table(
         columns,
         [
@@ -75,11 +77,11 @@ def show_guide(state: CliContext, name: str, language: str, number: int | None, 
 
 @guide.command("write")
 @click.argument("file", type=click.Path(path_type=Path, allow_dash=True))
-@click.option("--title", default="", help="Without it the first line, if that begins with #.")
-@click.option("--name", default="", help="The end of the page's address; without it the name of the file.")
-@click.option("--language", default="en", show_default=True, help="In which language it is written.")
-@click.option("--note", default="", help="What is new in this version.")
-@click.option("--for-members", is_flag=True, help="Guests do not see it.")
+@click.option("--title", default="", help="Title. Default: the first line, if it starts with #.")
+@click.option("--name", default="", help="URL slug. Default: the file name.")
+@click.option("--language", default="en", show_default=True, help="Language of the text.")
+@click.option("--note", default="", help="Summary of the changes in this version.")
+@click.option("--for-members", is_flag=True, help="Hide the guide from guests.")
 @json_option
 @with_examples("coopnode guide write opening-a-shop.md --note 'new prices for boxes'")
 @pass_state
@@ -101,28 +103,26 @@ def write_guide(
     try:
         text = data.decode("utf-8-sig").strip()
     except UnicodeDecodeError:
-        raise InvalidInputError("This file is no text in UTF-8. Save it as one, and try again.") from None
+        raise InvalidInputError("This file is not valid UTF-8 text. Save it as UTF-8 and try again.") from None
     first, _, rest = text.partition("\n")
     if not title and first.startswith("# "):
         title, text = first[2:].strip(), rest.strip()
     if not title:
-        raise InvalidInputError(
-            "Say what the page is called: with --title, or in a first line such as '# Opening a shop'."
-        )
+        raise InvalidInputError("The guide needs a title. Use --title, or a first line such as '# Opening a shop'.")
     slug = name or ("" if is_stdin else file.stem)
     response = state.call_and_broadcast(
         "guide.write", title=title, text=text, name=slug, language=language, note=note, for_members=for_members
     )
-    output.print_published(response, f"Published. Every node shows it at /guides/{response['name']}.", as_json=as_json)
+    output.print_published(response, f"Published at /guides/{response['name']}.", as_json=as_json)
 
 
 @guide.command("remove")
 @click.argument("name")
-@click.option("--language", default="", help="Only in this language.")
+@click.option("--language", default="", help="Remove only this translation.")
 @json_option
 @with_examples("coopnode guide remove opening-a-shop")
 @pass_state
 def remove_guide(state: CliContext, name: str, language: str, *, as_json: bool) -> None:
     """Remove the guide NAME."""
     response = state.call_and_broadcast("guide.remove", name=name, language=language)
-    output.print_published(response, f"'{name}' is gone.", as_json=as_json)
+    output.print_published(response, f"Removed '{name}'.", as_json=as_json)

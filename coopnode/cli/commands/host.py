@@ -25,10 +25,10 @@ DEFAULT_MAX_LISTINGS, DEFAULT_MAX_DISK_MB = 10_000, 1_000
 """Duplicated from the hosting package, which is too slow to import for `--help`."""
 _FILE_TYPE = click.Path(path_type=Path, dir_okay=False)
 listings_option = click.option(
-    "--listings", type=click.IntRange(min=1), help=f"Most articles it may list; {DEFAULT_MAX_LISTINGS} without it."
+    "--listings", type=click.IntRange(min=1), help=f"Maximum number of listings. Default: {DEFAULT_MAX_LISTINGS}."
 )
 disk_option = click.option(
-    "--disk", type=click.IntRange(min=1), help=f"Most disk space, in MB; {DEFAULT_MAX_DISK_MB} without it."
+    "--disk", type=click.IntRange(min=1), help=f"Maximum disk space in MB. Default: {DEFAULT_MAX_DISK_MB}."
 )
 
 
@@ -43,11 +43,16 @@ def host() -> None:
 
 @host.command("add")
 @click.argument("seller")
-@click.option("--name", help="Name of the business, as others see it; without it SELLER.")
-@click.option("--associate", is_flag=True, help="It trades without a vote.")
+@click.option("--name", help="Public business name. Default: SELLER.")
+@click.option("--associate", is_flag=True, help="Join as a non-voting associate.")
 @listings_option
 @disk_option
-@click.option("--passphrase", "sealed", is_flag=True, help="Seal its keys; then it opens with the passphrase alone.")
+@click.option(
+    "--passphrase",
+    "sealed",
+    is_flag=True,
+    help="Encrypt the seller's keys. The passphrase is then required to start the node.",
+)
 @json_option
 @with_examples("coopnode host add mill --name 'Mill Street Bakery'", "coopnode host add anna --associate")
 @pass_state
@@ -101,11 +106,11 @@ def add_tenant(
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"'{name or seller}' has a node of its own here. Member: {identity['member']}")
+    output.print_line(f"Created a node for '{name or seller}'. Member: {identity['member']}")
     if join_result["admission"] == "vote":
-        output.print_line("The members vote on its admission: `coopnode coop applications` shows it.")
+        output.print_line("The members will vote on admission. See `coopnode coop applications`.")
     print_recovery_key(identity["recovery"])
-    output.print_line("Hand that to the seller, not to a file of yours. And this link, which opens its pages once:")
+    output.print_line("Give the key to the seller and do not keep a copy. Also send them this one-time login link:")
     output.print_line()
     output.print_line(f"    {response['url']}")
 
@@ -129,9 +134,7 @@ def list_tenants(state: CliContext, *, as_json: bool) -> None:
         for entry in statuses
     ]
     if rows:
-        output.print_table(
-            ("seller", "node", ">records", ">articles at most", ">disk", ">disk at most", ">memory"), rows
-        )
+        output.print_table(("seller", "node", ">records", ">max listings", ">disk", ">max disk", ">memory"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'seller')} hosted here.")
 
 
@@ -147,7 +150,7 @@ def print_tenant_login(state: CliContext, seller: str, *, as_json: bool) -> None
         output.print_json(response)
     else:
         output.print_line(response["url"])
-        output.print_note(f"For '{seller}' alone, within {response['minutes']} minutes.")
+        output.print_note(f"For '{seller}' only. Valid for {response['minutes']} minutes.")
 
 
 @host.command("start")
@@ -168,8 +171,8 @@ def start_tenant(state: CliContext, seller: str, listings: int | None, disk: int
     before = tenants.get(seller)
     if before.status is TenantStatus.MOVED:
         raise InvalidInputError(
-            f"'{seller}' has moved. Two nodes of one member would contradict each other: to take it back, clear its "
-            f"old folder with `coopnode host remove {seller}` and unpack its archive."
+            f"'{seller}' has moved, and two nodes for one member would conflict. To host the seller again, run "
+            f"`coopnode host remove {seller}` and import their archive."
         )
     client = _require_running_node(state)
     key_passphrase = get_key_passphrase(before.data_dir)
@@ -184,7 +187,9 @@ def start_tenant(state: CliContext, seller: str, listings: int | None, disk: int
         client.call("host.stop", name=seller)
     client.call("host.start", name=seller, passphrase=key_passphrase)
     _wait_for_tenant(after)
-    _print_result(f"The node of '{seller}' runs.", {"seller": seller, "standing": after.status.value}, as_json=as_json)
+    _print_result(
+        f"The node of '{seller}' is running.", {"seller": seller, "standing": after.status.value}, as_json=as_json
+    )
 
 
 @host.command("stop")
@@ -198,11 +203,11 @@ def stop_tenant(state: CliContext, seller: str, *, as_json: bool) -> None:
 
     tenants = _load_tenants(state)
     if tenants.get(seller).status is TenantStatus.MOVED:
-        raise InvalidInputError(f"'{seller}' has moved and does not run here.")
+        raise InvalidInputError(f"'{seller}' has moved and no longer runs here.")
     after = tenants.set_status(seller, TenantStatus.STOPPED)
     _stop_tenant(state, after)
     _print_result(
-        f"The node of '{seller}' has stopped. Its articles stay with the other members.",
+        f"The node of '{seller}' has stopped. Its listings remain visible on other nodes.",
         {"seller": seller, "standing": after.status.value},
         as_json=as_json,
     )
@@ -233,26 +238,28 @@ def export_tenant(state: CliContext, seller: str, file: Path, *, as_json: bool) 
         code = archive.export_node(before.data_dir, file, Environment())
     except BaseException:
         tenants.save(replace(before, status=TenantStatus.STOPPED))
-        output.print_note(f"'{seller}' has not moved. `coopnode host start {seller}` starts its node again.")
+        output.print_note(f"'{seller}' was not exported. Run `coopnode host start {seller}` to start the node again.")
         raise
     if as_json:
         output.print_json({"seller": seller, "file": str(file), "code": code, "bytes": file.stat().st_size})
         return
     output.print_line(
-        f"'{seller}' is packed into {file} ({output.format_size(file.stat().st_size)}). Its node runs here no more."
+        f"Exported '{seller}' to {file} ({output.format_size(file.stat().st_size)}). The node no longer runs here."
     )
     output.print_line()
-    output.print_line("This code opens the file; it is shown once. Give it to the seller by another way than the file:")
+    output.print_line(
+        "This code decrypts the file and is shown only once. Send it to the seller separately from the file:"
+    )
     output.print_line()
     output.print_line(f"    {code}")
     output.print_line()
-    output.print_line(f"When the seller runs elsewhere: `coopnode host remove {seller}` deletes what is left here.")
+    output.print_line(f"Once the node runs elsewhere, delete the remaining data with `coopnode host remove {seller}`.")
 
 
 @host.command("unpack")
 @click.argument("file", type=_FILE_TYPE)
 @click.argument("seller")
-@click.option("--code", help="The code that opens the file; asks without it.")
+@click.option("--code", help="Code that decrypts the file. Prompted for if omitted.")
 @listings_option
 @disk_option
 @json_option
@@ -297,13 +304,13 @@ def import_tenant(
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"'{seller}' goes on here as the member that it was: {member}")
-        output.print_line(f"This link opens its pages once: {response['url']}")
+        output.print_line(f"Imported '{seller}' with the same member ID: {member}")
+        output.print_line(f"One-time login link: {response['url']}")
 
 
 @host.command("remove")
 @click.argument("seller")
-@click.option("--for-good", is_flag=True, help="Also if it has not moved: then its keys are gone.")
+@click.option("--for-good", is_flag=True, help="Remove a seller who has not moved. This destroys their keys.")
 @json_option
 @with_examples("coopnode host remove mill")
 @pass_state
@@ -315,14 +322,14 @@ def remove_tenant(state: CliContext, seller: str, *, for_good: bool, as_json: bo
     tenant = tenants.get(seller)
     if tenant.status is not TenantStatus.MOVED and not for_good:
         raise InvalidInputError(
-            f"'{seller}' has not moved: its keys are here and nowhere else. `coopnode host pack {seller} FILE` packs "
-            "it for the seller; --for-good deletes it all the same."
+            f"'{seller}' has not moved, so their keys exist only here. Export them with `coopnode host pack "
+            f"{seller} FILE`, or use --for-good to delete them anyway."
         )
     if tenant.status is not TenantStatus.MOVED:
         tenants.set_status(seller, TenantStatus.STOPPED)
         _stop_tenant(state, tenant)
     tenants.delete(seller)
-    _print_result(f"Nothing of '{seller}' is left here.", {"seller": seller, "removed": True}, as_json=as_json)
+    _print_result(f"Removed '{seller}'.", {"seller": seller, "removed": True}, as_json=as_json)
 
 
 # Helpers
@@ -330,7 +337,7 @@ def remove_tenant(state: CliContext, seller: str, *, for_good: bool, as_json: bo
 
 def prompt_archive_code(code: str | None) -> str:
     """Return the archive code, prompting for it if necessary."""
-    return code or str(click.prompt("Code of the archive", err=True))
+    return code or str(click.prompt("Archive code", err=True))
 
 
 def _load_tenants(state: CliContext) -> TenantRegistry:
@@ -364,7 +371,7 @@ def _wait_for_tenant(tenant: HostedTenant) -> SocketRpcClient:
         if client is not None:
             return client
         time.sleep(0.05)
-    raise NodeError(f"The node of '{tenant.name}' does not answer. {tenant.data_dir.path}.log may say why.")
+    raise NodeError(f"The node of '{tenant.name}' is not responding. Check {tenant.data_dir.path}.log.")
 
 
 def _create_login_link(tenant: HostedTenant) -> dict[str, Any]:
@@ -385,7 +392,7 @@ def _get_tenant_status(tenant: HostedTenant) -> dict[str, Any]:
     own_head = status.get("own_head") or {}
     label = tenant.status.value
     if client is None and label == "open":
-        label = "waits for its passphrase" if is_encrypted(tenant.data_dir.keys) else "does not run"
+        label = "waiting for passphrase" if is_encrypted(tenant.data_dir.keys) else "not running"
     return {
         "seller": tenant.name,
         "member": tenant.member,

@@ -27,17 +27,22 @@ from coopnode.common.errors import InvalidInputError, NodeError
 
 
 @click.command()
-@click.option("--name", default="A member", show_default=True, help="Name of your business, as others see it.")
-@click.option("--host", default="127.0.0.1", show_default=True, help="Address on which the node listens.")
+@click.option("--name", default="A member", show_default=True, help="Public name of your business.")
+@click.option("--host", default="127.0.0.1", show_default=True, help="Listen address.")
 @click.option(
-    "--port", default=8420, show_default=True, type=click.IntRange(0, 65535), help="Port; 0 takes a free one."
+    "--port", default=8420, show_default=True, type=click.IntRange(0, 65535), help="Listen port; 0 picks a free one."
 )
-@click.option("--currency", default="EUR", show_default=True, help="Currency of prices that name none (ISO 4217).")
-@click.option("--passphrase", "sealed", is_flag=True, help=f"Seal the keys; asks, or takes {PASSPHRASE_ENV_VAR}.")
+@click.option("--currency", default="EUR", show_default=True, help="Default currency (ISO 4217).")
 @click.option(
-    "--from", "archive", type=click.Path(path_type=Path, dir_okay=False), help="Go on with what a host has packed."
+    "--passphrase",
+    "sealed",
+    is_flag=True,
+    help=f"Encrypt the keys. Prompts for a passphrase, or reads {PASSPHRASE_ENV_VAR}.",
 )
-@click.option("--code", help="The code that opens the archive; asks without it.")
+@click.option(
+    "--from", "archive", type=click.Path(path_type=Path, dir_okay=False), help="Import a node that a host has exported."
+)
+@click.option("--code", help="Code that decrypts the archive. Prompted for if omitted.")
 @sheet_option
 @json_option
 @with_examples(
@@ -63,10 +68,13 @@ def init(
     """
     if archive is not None:
         if sealed:
-            raise InvalidInputError("The keys in an archive are sealed or not already: leave --passphrase out.")
+            raise InvalidInputError(
+                "--passphrase cannot be combined with --from: the archive's keys keep their current encryption."
+            )
         if sheet is not None:
             raise InvalidInputError(
-                "An archive brings no recovery key: it stands on the sheet that you have. Leave --sheet out."
+                "--sheet cannot be combined with --from: an archive has no recovery key. Keep your existing "
+                "recovery sheet."
             )
         _import_archive(state.data_dir, archive, code, as_json=as_json)
         return
@@ -79,29 +87,27 @@ def init(
     if as_json:
         output.print_json(identity)
         return
-    output.print_line(f"The node of '{name}' is set up in {identity['folder']}.")
+    output.print_line(f"Created the node of '{name}' in {identity['folder']}.")
     output.print_line(f"Member: {identity['member']}")
     print_recovery_key(identity["recovery"], sheet)
     if not sealed:
-        output.print_line("The keys lie open on this disk. `coopnode key protect` seals them with a passphrase.")
+        output.print_line("The keys are unencrypted. Run `coopnode key protect` to encrypt them with a passphrase.")
     output.print_line("Next: `coopnode coop found NAME`, or `coopnode coop join INVITATION`.")
 
 
 def print_recovery_key(key: str, sheet: Path | None = None) -> None:
     """Print a recovery key with instructions."""
     output.print_line()
-    output.print_line("Recovery key, shown this once and kept nowhere:")
+    output.print_line("Recovery key (shown only once and not stored):")
     output.print_line()
     output.print_line(f"    {key}")
     output.print_line()
-    output.print_line(
-        "Write it on paper and lock it away. It is the only way back if the keys of this node are stolen:"
-    )
-    output.print_line("`coopnode key rotate --recovery` replaces them with it.")
+    output.print_line("Write it down and keep it somewhere safe. You need it if this node's keys are stolen:")
+    output.print_line("`coopnode key rotate --recovery` uses it to replace them.")
     if sheet is None:
-        output.print_line("`coopnode key sheet recovery.html` makes a page of it to print.")
+        output.print_line("Run `coopnode key sheet recovery.html` to create a printable recovery sheet.")
     else:
-        output.print_line(f"It is on the page {sheet} as well: print that, then delete the file.")
+        output.print_line(f"It was also written to {sheet}. Print that file, then delete it.")
 
 
 def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *, as_json: bool) -> None:
@@ -109,7 +115,7 @@ def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *,
     from coopnode.common import config as config_module
     from coopnode.node.hosting import archive as hosting_archive
 
-    hosting_archive.import_node(archive, code or str(click.prompt("Code of the archive", err=True)), data_dir)
+    hosting_archive.import_node(archive, code or str(click.prompt("Archive code", err=True)), data_dir)
     click_context = click.get_current_context()
     overrides = {
         name: value
@@ -124,11 +130,9 @@ def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *,
     if as_json:
         output.print_json({"folder": str(data_dir.path), "name": config.name})
         return
-    output.print_line(f"The node of '{config.name}' is set up in {data_dir.path}, with all that it had.")
-    output.print_line("Next: `coopnode run`. It first hears what the others know of it, and goes on from there.")
-    output.print_line(
-        "Its host has had its keys: `coopnode key rotate --recovery` replaces them with your sheet of paper."
-    )
+    output.print_line(f"Imported the node of '{config.name}' into {data_dir.path}.")
+    output.print_line("Next: `coopnode run`. The node first syncs with its peers and then resumes.")
+    output.print_line("The host had access to your keys. Replace them with `coopnode key rotate --recovery`.")
 
 
 def create_node(data_dir: DataDirectory, passphrase: str | None, **settings: Any) -> dict[str, str]:
@@ -138,11 +142,11 @@ def create_node(data_dir: DataDirectory, passphrase: str | None, **settings: Any
     from coopnode.core import keystore
 
     if data_dir.exists():
-        raise NodeError(f"There is a node in {data_dir.path} already. Name another folder with --home.")
+        raise NodeError(f"There is already a node in {data_dir.path}. Choose another directory with --home.")
     if data_dir.database.exists():
         raise NodeError(
-            f"{data_dir.path} holds the database of a node, but not its keys. Put your backup of {data_dir.keys.name} "
-            "back, or name another folder with --home."
+            f"{data_dir.path} contains a node's database but not its keys. Restore {data_dir.keys.name} from a "
+            "backup, or choose another directory with --home."
         )
     config = config_module.NodeConfig(**settings)
     _validate_config(config)
@@ -166,9 +170,9 @@ def _validate_config(config: Any) -> None:
 
     size = len(config.name.encode(errors="replace"))
     if not config.name.strip() or size > MAX_NAME_BYTES or any(map(is_control, config.name)):
-        raise InvalidInputError(f"A name has 1 to {MAX_NAME_BYTES} bytes and no control characters.")
+        raise InvalidInputError(f"The name must be 1 to {MAX_NAME_BYTES} bytes long and contain no control characters.")
     if len(config.currency) != 3 or not config.currency.isascii() or not config.currency.isupper():
-        raise InvalidInputError(f"'{config.currency}' is not a currency: give three capital letters, such as EUR.")
+        raise InvalidInputError(f"'{config.currency}' is not a currency code: use three capital letters, such as EUR.")
 
 
 def get_new_passphrase() -> str:
@@ -177,7 +181,7 @@ def get_new_passphrase() -> str:
     if passphrase is None:
         return prompt_new_passphrase()
     if not passphrase:
-        raise InvalidInputError("A passphrase may not be empty.")
+        raise InvalidInputError("The passphrase must not be empty.")
     return passphrase
 
 
@@ -193,15 +197,15 @@ def profile() -> None:
 
 
 @profile.command("set")
-@click.option("--name", help="Name; without it that of the settings.")
-@click.option("--text", help="A few sentences about the business.")
+@click.option("--name", help="Business name. Default: the configured name.")
+@click.option("--text", help="Short description of the business.")
 @click.option("--address", help="Postal address.")
-@click.option("--country", help="Two letters (ISO 3166-1).")
-@click.option("--email", help="Address for mail.")
-@click.option("--phone", help="Telephone number.")
-@click.option("--url", help="Web page; begins with https:// or http://.")
-@click.option("--language", "languages", multiple=True, help="A language that is spoken; may be repeated.")
-@click.option("--opening-hours", help="When buyers can come: 'Mo-Fr 8-18, Sa 8-12'.")
+@click.option("--country", help="Two-letter country code (ISO 3166-1).")
+@click.option("--email", help="Email address.")
+@click.option("--phone", help="Phone number.")
+@click.option("--url", help="Website, starting with https:// or http://.")
+@click.option("--language", "languages", multiple=True, help="A language you speak. Repeatable.")
+@click.option("--opening-hours", help="Opening hours: 'Mo-Fr 8-18, Sa 8-12'.")
 @click.option("--place", help="Latitude and longitude in degrees: 52.5163,13.3777.")
 @json_option
 @with_examples(
@@ -222,7 +226,7 @@ def set_profile(
     if place is not None:
         fields["place"] = _parse_coordinates(place)
     response = state.call("profile.set", profile=fields)
-    output.print_published(response, "The profile is set.", as_json=as_json)
+    output.print_published(response, "Profile saved.", as_json=as_json)
 
 
 def _parse_coordinates(text: str) -> dict[str, int]:
@@ -233,5 +237,5 @@ def _parse_coordinates(text: str) -> dict[str, int]:
         return {"lat_e7": int(latitude.scaleb(7)), "lon_e7": int(longitude.scaleb(7))}
     except (InvalidOperation, ValueError, OverflowError) as error:
         raise InvalidInputError(
-            f"'{text}' is not a place: give latitude,longitude in degrees, such as 52.5163,13.3777."
+            f"'{text}' is not a valid location: use latitude,longitude in degrees, such as 52.5163,13.3777."
         ) from error

@@ -40,15 +40,15 @@ def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> N
 @click.argument("sku")
 @click.argument("title", default="")
 @click.option("--price", help="Price, such as 4.20.")
-@click.option("--currency", help="Currency of the price; without it that of the settings.")
-@click.option("--quantity", help="How many there are, such as 12 or 2.5.")
-@click.option("--unit", help="What is counted: piece, kg, litre, m, ... or a UN/ECE code.")
+@click.option("--currency", help="Currency of the price. Default: the configured currency.")
+@click.option("--quantity", help="Stock quantity, such as 12 or 2.5.")
+@click.option("--unit", help="Unit of measure: piece, kg, litre, m, ... or a UN/ECE code.")
 @click.option("--text", help="Description.")
-@click.option("--brand", help="Who makes it.")
+@click.option("--brand", help="Brand or manufacturer.")
 @click.option("--gtin", help="EAN, UPC or GTIN.")
-@click.option("--category", help="From the general to the particular: 'Food > Bread'.")
-@click.option("--tag", "tags", multiple=True, help="A word under which it shall be found; may be repeated.")
-@click.option("--url", help="Its own web page.")
+@click.option("--category", help="Category path: 'Food > Bread'.")
+@click.option("--tag", "tags", multiple=True, help="Search tag. Repeatable.")
+@click.option("--url", help="URL of the product page.")
 @json_option
 @with_examples(
     "coopnode stock add RYE-1KG 'Rye bread, 1 kg' --price 4.20 --quantity 12 --category 'Food > Bread'",
@@ -65,7 +65,7 @@ def add_product(
     """
     values = {} if quantity is None else parse_quantity_option(quantity)
     response = state.call("stock.add", sku=sku, listing=_build_listing(state, title, given), **values)
-    output.print_published(response, f"{sku} is in your stock.", as_json=as_json)
+    output.print_published(response, f"Saved {sku}.", as_json=as_json)
 
 
 @inventory.command("remove")
@@ -76,12 +76,14 @@ def add_product(
 def remove_product(state: CliContext, sku: str, *, as_json: bool) -> None:
     """Remove a product from your catalog."""
     response = state.call("stock.remove", sku=sku)
-    output.print_published(response, f"{sku} is no longer in your stock.", as_json=as_json)
+    output.print_published(response, f"Removed {sku}.", as_json=as_json)
 
 
 @inventory.command("list")
-@click.option("--limit", default=1_000, show_default=True, type=click.IntRange(1, 10_000), help="How many to show.")
-@click.option("--offset", default=0, show_default=True, type=click.IntRange(0), help="How many to pass over.")
+@click.option(
+    "--limit", default=1_000, show_default=True, type=click.IntRange(1, 10_000), help="Maximum number of products."
+)
+@click.option("--offset", default=0, show_default=True, type=click.IntRange(0), help="Number of products to skip.")
 @json_option
 @with_examples("coopnode stock list", "coopnode stock list --limit 100 --offset 1000 --json")
 @pass_state
@@ -94,9 +96,7 @@ def list_stock(state: CliContext, limit: int, offset: int, *, as_json: bool) -> 
     products = response["articles"]
     if products:
         output.print_table((" ", "sku", "title", ">price", ">stock"), [_format_row(product) for product in products])
-    range_note = (
-        f", shown are {offset + 1} to {offset + len(products)}" if 0 < len(products) < response["total"] else ""
-    )
+    range_note = f", showing {offset + 1} to {offset + len(products)}" if 0 < len(products) < response["total"] else ""
     output.print_line(f"{output.pluralize(response['total'], 'article')}{range_note}.")
     output.print_publishing_status(response)
 
@@ -119,7 +119,7 @@ def parse_quantity_option(text: str) -> dict[str, Any]:
     try:
         return {"quantity_milli": parse_quantity(text)}
     except ParseError as error:
-        raise InvalidInputError(f"{error}. Give a number such as 12 or 2.5.") from error
+        raise InvalidInputError(f"{error}. Enter a number such as 12 or 2.5.") from error
 
 
 def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> dict[str, Any]:
@@ -152,11 +152,13 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
 def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
     """Return other members' data for a GTIN, and tell the user where it came from."""
     if gtin is None:
-        raise InvalidInputError("Say what it is: a title, or a --gtin that other members sell.")
+        raise InvalidInputError("Enter a title, or the --gtin of a product that other members sell.")
     response = state.call("stock.known", gtin=gtin)
     if not response["said"]:
-        raise InvalidInputError(f"No member sells {gtin} yet: say yourself what it is.")
-    output.print_note(f"Taken over from {', '.join(response['sellers'][:3])}: check it with `coopnode stock list`.")
+        raise InvalidInputError(f"No member sells {gtin} yet. Enter a title.")
+    output.print_note(
+        f"Product data copied from {', '.join(response['sellers'][:3])}. Review it with `coopnode stock list`."
+    )
     values: dict[str, Any] = response["said"]
     return values
 

@@ -35,7 +35,7 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Iterable
         _apply_change(mapping, change)
     while interactive:
         _print_mapping(table, suggestions, mapping)
-        reply = click.prompt("Right? Press Enter, or change a column (VK=price)", default="", show_default=False)
+        reply = click.prompt("Press Enter to accept, or change a column (VK=price)", default="", show_default=False)
         try:
             if not reply.strip():
                 column_mapping.validate_mapping(mapping)
@@ -57,10 +57,11 @@ def _apply_change(mapping: dict[str, str], change: str) -> None:
     name, equals, field = change.rpartition("=")
     column, field = " ".join(name.split()).casefold(), field.strip().casefold()
     if not equals or column not in mapping:
-        raise InvalidInputError(f"'{change[:60]}' names no column: write its name, = and what it is, such as VK=price.")
+        raise InvalidInputError(f"'{change[:60]}' does not name a column: use COLUMN=FIELD, such as VK=price.")
     if field and field not in FIELD_LABELS:
         raise InvalidInputError(
-            f"'{field[:40]}' is nothing that a column can be. It can be: {', '.join(FIELD_LABELS)}; or nothing."
+            f"'{field[:40]}' is not a valid field. Use one of {', '.join(FIELD_LABELS)}, or leave it empty to "
+            "skip the column."
         )
     if field != ATTRIBUTE_FIELD:
         for other, other_field in mapping.items():

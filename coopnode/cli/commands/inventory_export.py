@@ -17,7 +17,7 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
     "form",
     default="auto",
     show_default=True,
-    help="auto (by the end of the file's name), csv, ndjson, google, google-tsv, dfc or ubl.",
+    help="auto (by file extension), csv, ndjson, google, google-tsv, dfc or ubl.",
 )
 @json_option
 @with_examples("coopnode stock export stock.csv", "coopnode stock export feed.xml", "coopnode stock export hub.jsonld")

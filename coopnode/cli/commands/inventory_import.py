@@ -32,13 +32,13 @@ _PROGRESS_ROWS = 100
 @click.command("import")
 @click.argument("file", type=click.Path(path_type=Path, readable=False))
 @click.option(
-    "--format", "form", default="auto", show_default=True, help="What the file is; docs/connectors.md has the names."
+    "--format", "form", default="auto", show_default=True, help="File format. Default: detected from the file."
 )
-@click.option("--map", "ask", is_flag=True, help="See and correct what each column of a table is taken for.")
-@click.option("--column", "changes", multiple=True, metavar="NAME=FIELD", help="Say what a column is: VK=price.")
-@click.option("--currency", help="Currency of prices that name none; without it that of the settings.")
-@click.option("--keep-going", is_flag=True, help="Import the good rows although there are bad ones.")
-@click.option("--dry-run", is_flag=True, help="Change nothing; say what would change, article by article.")
+@click.option("--map", "ask", is_flag=True, help="Review and correct the column mapping interactively.")
+@click.option("--column", "changes", multiple=True, metavar="NAME=FIELD", help="Map a column to a field: VK=price.")
+@click.option("--currency", help="Currency for prices without one. Default: the configured currency.")
+@click.option("--keep-going", is_flag=True, help="Import the valid rows even if some are invalid.")
+@click.option("--dry-run", is_flag=True, help="Show what would change for each product, without changing it.")
 @json_option
 @with_examples("coopnode stock import stock.csv", "coopnode stock import till.csv --map --dry-run")
 @pass_state
@@ -90,8 +90,8 @@ def _check_readable(file: Path) -> None:
         file.open("rb").close()
     except PermissionError as error:
         raise InvalidInputError(
-            f"The account '{getuser()}' may not read {file}. Copy it to where it may, such as /tmp, or import it in "
-            "the browser: `coopnode login`."
+            f"The account '{getuser()}' cannot read {file}. Copy it to a readable location such as /tmp, or "
+            "import it in the browser: `coopnode login`."
         ) from error
     except OSError:
         pass  # the importer reports other errors
@@ -172,17 +172,17 @@ def _print_report(
         _print_dry_run(response)
     if stopped:
         raise NodeError(
-            f"{output.pluralize(report.bad, 'bad row')}: nothing was changed. Mend them, or import the other "
+            f"{output.pluralize(report.bad, 'bad row')}: nothing was changed. Fix them, or import the other "
             f"{output.pluralize(report.imported, 'article')} with --keep-going."
         )
     if not as_json:
         verb = "would be imported" if dry_run else "imported"
-        extra = f", {output.pluralize(report.skipped, 'row')} left out by rule" if report.skipped else ""
-        extra += f", {output.pluralize(report.bad, 'bad row')} left out" if report.bad else ""
+        extra = f", {output.pluralize(report.skipped, 'row')} skipped by rule" if report.skipped else ""
+        extra += f", {output.pluralize(report.bad, 'bad row')} skipped" if report.bad else ""
         output.print_line(f"{output.pluralize(report.imported, 'article')} {verb}{extra}.")
         if response.get("unknown"):
             output.print_note(
-                f"{output.pluralize(response['unknown'], 'quantity', 'quantities')} left out: no article has that sku."
+                f"{output.pluralize(response['unknown'], 'quantity', 'quantities')} skipped: unknown SKU."
             )
         if imported:
             output.print_publishing_status(response)
@@ -195,7 +195,7 @@ def _print_dry_run(response: dict[str, Any]) -> None:
     """Print the pending changes and their totals."""
     print_differences(response["differences"])
     counts = [f"{response[kind]:,} {label}" for kind, label in _CHANGE_LABELS.items()]
-    output.print_line(f"{', '.join(counts)}, {response['same']:,} the same. What is not in the file stays as it is.")
+    output.print_line(f"{', '.join(counts)}, {response['same']:,} unchanged. Products not in the file are kept.")
 
 
 def print_differences(differences: list[dict[str, Any]]) -> None:

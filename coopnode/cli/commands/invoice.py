@@ -14,15 +14,15 @@ _SELLER_FIELDS = (
     *("vat_id", "tax_number", "registration", "peppol", "exempt", "exempt_code"),
 )
 _FIELD_LABELS = {
-    "vat_id": "VAT id",
+    "vat_id": "VAT ID",
     "tax_number": "tax number",
     "peppol": "Peppol address",
-    "exempt": "no tax, because",
-    "exempt_code": "no tax, as a code",
-    "abroad": "firms abroad, without tax",
-    "reverse": "firms at home owe the tax on",
-    "exports": "sent out of the European Union",
-    "holder": "account of",
+    "exempt": "tax exemption reason",
+    "exempt_code": "tax exemption code",
+    "abroad": "tax-free for EU businesses",
+    "reverse": "domestic reverse charge tag",
+    "exports": "exports outside the EU",
+    "holder": "account holder",
 }
 
 
@@ -33,33 +33,33 @@ def invoice_settings() -> None:
 
 
 @invoice_settings.command("set")
-@click.option("--name", help="Your name by law; without it the one in your profile.")
+@click.option("--name", help="Legal business name. Default: the name in your profile.")
 @click.option("--address", help="Street and number.")
 @click.option("--postcode", help="Postcode.")
-@click.option("--city", help="Town.")
-@click.option("--country", help="Two letters (ISO 3166-1).")
-@click.option("--email", help="Where buyers write to.")
-@click.option("--phone", help="Where buyers call.")
-@click.option("--vat-id", help="Such as DE136695976.")
-@click.option("--tax-number", help="By which your tax office knows you.")
-@click.option("--registration", help="In the register of companies.")
-@click.option("--exempt", help="Why you charge no tax, if you charge none: the sentence that your law wants there.")
-@click.option("--exempt-code", help="The same for programs, such as VATEX-FR-FRANCHISE.")
-@click.option("--peppol", help="Your address in the Peppol network, such as 9930:DE136695976.")
+@click.option("--city", help="City.")
+@click.option("--country", help="Two-letter country code (ISO 3166-1).")
+@click.option("--email", help="Contact email address.")
+@click.option("--phone", help="Contact phone number.")
+@click.option("--vat-id", help="VAT ID, such as DE136695976.")
+@click.option("--tax-number", help="Tax number.")
+@click.option("--registration", help="Company registration number.")
+@click.option("--exempt", help="Legally required exemption note, if you do not charge tax.")
+@click.option("--exempt-code", help="Exemption code, such as VATEX-FR-FRANCHISE.")
+@click.option("--peppol", help="Your Peppol address, such as 9930:DE136695976.")
 @click.option(
     "--abroad",
     type=click.Choice(["goods", "services", ""]),
-    help="What firms in other countries of the European Union buy without tax; '' for nothing.",
+    help="What you sell tax-free to businesses in other EU countries; '' for nothing.",
 )
-@click.option("--reverse", metavar="TAG", help="For articles with this tag firms at home owe the tax; '' for none.")
-@click.option("--exports/--no-exports", default=None, help="Charge no tax on what you send out of the European Union.")
-@click.option("--iban", help="Where buyers pay to.")
-@click.option("--bic", help="Only for banks outside of the euro area.")
-@click.option("--holder", help="Of the account, if that is another name.")
-@click.option("--days", type=click.IntRange(0, 365), help="So many days buyers have to pay; 0: at once.")
-@click.option("--note", help="A word that stands on each invoice.")
-@click.option("--prefix", help="Stands before each number, such as C-.")
-@click.option("--automatic/--by-hand", default=None, help="Write an invoice by itself when goods leave.")
+@click.option("--reverse", metavar="TAG", help="Apply domestic reverse charge to products with this tag; '' for none.")
+@click.option("--exports/--no-exports", default=None, help="Charge no tax on exports outside the European Union.")
+@click.option("--iban", help="IBAN for payments.")
+@click.option("--bic", help="BIC; only needed for banks outside the euro area.")
+@click.option("--holder", help="Account holder, if different from the business name.")
+@click.option("--days", type=click.IntRange(0, 365), help="Payment terms in days; 0 means due immediately.")
+@click.option("--note", help="Note printed on every invoice.")
+@click.option("--prefix", help="Invoice number prefix, such as C-.")
+@click.option("--automatic/--by-hand", default=None, help="Issue invoices automatically on shipment.")
 @json_option
 @with_examples("coopnode papers set --days 30 --automatic", "coopnode papers set --bic ''")
 @pass_state
@@ -92,10 +92,15 @@ def _print_settings(response: dict[str, Any], as_json: bool) -> None:
         (_FIELD_LABELS.get(name, name), ", ".join(str(value).splitlines())) for name, value in fields.items() if value
     ]
     if response["exports"]:
-        rows.append((_FIELD_LABELS["exports"], "without tax"))
-    rows.append(("to pay", f"within {output.pluralize(response['days'], 'day')}" if response["days"] else "at once"))
-    rows.append(("written", "by itself when goods leave" if response["automatic"] else "by hand"))
-    output.print_table(("on your invoices", ""), rows)
+        rows.append((_FIELD_LABELS["exports"], "tax exempt"))
+    rows.append(
+        (
+            "payment terms",
+            f"within {output.pluralize(response['days'], 'day')}" if response["days"] else "due immediately",
+        )
+    )
+    rows.append(("written", "automatically on shipment" if response["automatic"] else "manually"))
+    output.print_table(("invoice settings", ""), rows)
     if response["lacks"]:
         missing = ", ".join(_FIELD_LABELS.get(name, name) for name in response["lacks"])
-        output.print_note(f"Most countries want this on an invoice too: {missing}.")
+        output.print_note(f"Most countries also require the following on invoices: {missing}.")

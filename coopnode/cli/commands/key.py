@@ -21,7 +21,7 @@ def key() -> None:
 
 
 @key.command("rotate")
-@click.option("--recovery", is_flag=True, help="Use the recovery key from paper: asks for it.")
+@click.option("--recovery", is_flag=True, help="Use the recovery key. Prompts for it.")
 @sheet_option
 @json_option
 @with_examples("coopnode key rotate", "coopnode key rotate --recovery --sheet recovery.html")
@@ -34,7 +34,7 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None, as_json
     """
     state.data_dir.check_exists()
     if sheet is not None and not recovery:
-        raise InvalidInputError("Your recovery key stays as it is. `coopnode key sheet FILE` makes a page of it.")
+        raise InvalidInputError("Your recovery key does not change. Use `coopnode key sheet FILE` to print it.")
     check_sheet_path(sheet)
     key_passphrase = get_key_passphrase(state.data_dir)
     recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True)) if recovery else None
@@ -45,10 +45,10 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None, as_json
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"The new key holds from epoch {response['epoch']} on: {response['key']}")
+        output.print_line(f"The new key is valid from epoch {response['epoch']}: {response['key']}")
         if recovery:
             print_recovery_key(response["recovery"], sheet)
-        output.print_line("Make a new backup of the data folder: older ones hold the old key.")
+        output.print_line("Create a new backup: older ones contain the old key.")
 
 
 @key.command("protect")
@@ -84,11 +84,11 @@ def _change_passphrase(state: CliContext, current: str | None, new: str | None, 
         output.print_json(response)
     elif response["sealed"]:
         output.print_line(
-            "The keys are sealed. Without the passphrase nobody can start this node, and nobody can tell it you."
+            "The keys are encrypted. The node cannot start without the passphrase, and it cannot be recovered."
         )
-        output.print_line("Backups of before hold them as they were: make a new one, and delete those.")
+        output.print_line("Existing backups are not affected. Create a new backup and delete the old ones.")
     else:
-        output.print_line("The keys lie open now: whoever can read this disk can speak for you.")
+        output.print_line("The keys are now unencrypted. Anyone who can read this disk can act as you.")
 
 
 @key.command("sheet")
@@ -109,7 +109,7 @@ def create_recovery_sheet(state: CliContext, *, file: Path, as_json: bool) -> No
     if as_json:
         output.print_json({"file": str(file)})
     else:
-        output.print_line(f"This is your recovery key. Print {file}, then delete it.")
+        output.print_line(f"The recovery key is correct. Print {file}, then delete it.")
 
 
 @key.command("show")
@@ -123,23 +123,25 @@ def show_key(state: CliContext, *, as_json: bool) -> None:
         output.print_json(response)
         return
     output.print_line(f"Member: {response['member']}")
-    output.print_line(f"Key: {response['key']}, from epoch {response['epoch']} on")
+    output.print_line(f"Key: {response['key']}, valid from epoch {response['epoch']}")
     output.print_line(KEY_STATE_MESSAGES[response["state"]])
     if response["line"] is not None:
         _print_rekey_instructions(response)
 
 
 KEY_STATE_MESSAGES = {
-    "holds": "It holds: the members believe what this node signs.",
-    "claimed": "The members have not voted for it yet. Keep the node running: it goes on by itself when they have.",
+    "holds": "The key is valid: members accept this node's signatures.",
+    "claimed": (
+        "The members have not approved this key yet. Keep the node running; it resumes automatically after the vote."
+    ),
     "contested": (
-        "Another change of your key contradicts it, so somebody else has your keys. With the recovery key from paper "
-        "you settle it alone: `coopnode key rotate --recovery`. Without it, the members must vote."
+        "A conflicting key rotation exists, so someone else has your keys. If you have the recovery key, run "
+        "`coopnode key rotate --recovery`. Otherwise the members must vote."
     ),
     "replaced": (
-        "The co-op has another key of this member on record. If you have changed it on another machine, put the key "
-        "file from there here. After the restore of an older backup, `coopnode key rotate` makes one that holds. If "
-        "you have lost it, begin in a fresh folder with `coopnode key regain`."
+        "The co-op has a different key on record for this member. If you rotated it on another machine, copy "
+        "the key file from there. If you restored an older backup, run `coopnode key rotate`. If the key is "
+        "lost, run `coopnode key regain` in a new data directory."
     ),
 }
 """Explanation of each key state."""
@@ -154,14 +156,14 @@ def _print_rekey_instructions(response: dict[str, Any]) -> None:
     output.print_line(response["line"])
     output.print_line()
     output.print_line(
-        f"Its number is {response['check']}. Read it to the members on the phone, so that they know it is yours."
+        f"Its fingerprint is {response['check']}. Read it to the members over the phone so they can verify it is yours."
     )
 
 
 @key.command("regain")
 @click.argument("invitation")
 @click.argument("member")
-@click.option("--recovery", is_flag=True, help="Use the recovery key from paper: asks for it. Nobody must vote then.")
+@click.option("--recovery", is_flag=True, help="Use the recovery key, so that no vote is needed. Prompts for it.")
 @sheet_option
 @json_option
 @with_examples(
@@ -183,7 +185,7 @@ def recover_identity(
     key_passphrase = get_key_passphrase(state.data_dir)
     with state.open_client(key_passphrase) as client:
         if client.is_running:
-            raise NodeError("A node is running in this folder. Stop it first: `coopnode stop`.")
+            raise NodeError("A node is running in this data directory. Stop it first: `coopnode stop`.")
         response = client.call(
             "key.regain", invitation=invitation, member=member, passphrase=key_passphrase, recovery=recovery_key
         )
@@ -192,13 +194,11 @@ def recover_identity(
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"New keys are made for '{response['name']}' ({response['member']}) of '{response['coop']}'.")
+    output.print_line(f"Created new keys for '{response['name']}' ({response['member']}) of '{response['coop']}'.")
     print_recovery_key(response["recovery"], sheet)
-    output.print_line("What `init` and older sheets show is void.")
+    output.print_line("The recovery keys from `init` and on older sheets are no longer valid.")
     if response["line"] is None:
-        output.print_line("Next: `coopnode run`. The node takes your catalogue back from the others, and goes on.")
+        output.print_line("Next: `coopnode run`. The node recovers your catalog from its peers.")
         return
     _print_rekey_instructions(response)
-    output.print_line(
-        "Next: `coopnode run`. When the vote is carried, the node takes your catalogue back from the others."
-    )
+    output.print_line("Next: `coopnode run`. Once the vote passes, the node recovers your catalog from its peers.")

@@ -25,6 +25,4 @@ def login(state: CliContext, *, as_json: bool) -> None:
         return
     for url in response["urls"]:
         output.print_line(url)
-    output.print_note(
-        f"Open it in your browser within {response['minutes']} minutes. It works once; show it to nobody."
-    )
+    output.print_note(f"Open it in your browser within {response['minutes']} minutes. It works once; do not share it.")

@@ -15,7 +15,7 @@ SHORT_ID_LENGTH = 12
 
 
 @click.command("roster")
-@click.option("--all", "everything", is_flag=True, help="Also those who have left or were expelled.")
+@click.option("--all", "everything", is_flag=True, help="Include members who left or were expelled.")
 @json_option
 @with_examples("coopnode coop roster")
 @pass_state
@@ -27,11 +27,11 @@ def show_roster(state: CliContext, *, everything: bool, as_json: bool) -> None:
         return
     former = [entry for entry in response["members"] if entry["status"] in ("left", "expelled")]
     visible = [entry for entry in response["members"] if everything or entry not in former]
-    columns = ("member", "id", "standing", "since", "brought in by", "vouched")
+    columns = ("member", "id", "standing", "since", "invited by", "vouched")
     output.print_table(columns, [_format_roster_row(entry) for entry in visible])
     voter_count = sum(entry["status"] == "active" for entry in response["members"])
     output.print_line(
-        f"{output.pluralize(len(response['members']) - len(former), 'member')}, {voter_count:,} with a vote."
+        f"{output.pluralize(len(response['members']) - len(former), 'member')}, {voter_count:,} eligible to vote."
     )
     if former and not everything:
         output.print_line(f"{output.pluralize(len(former), 'former member')}: `coopnode coop roster --all`.")
@@ -39,8 +39,8 @@ def show_roster(state: CliContext, *, everything: bool, as_json: bool) -> None:
 
 def _format_roster_row(entry: dict[str, Any]) -> tuple[str, ...]:
     status = {
-        "active": "has a vote",
-        "newcomer": f"has a vote from {output.format_time(entry['votes_from_ms'] or 0)} on",
+        "active": "can vote",
+        "newcomer": f"can vote from {output.format_time(entry['votes_from_ms'] or 0)}",
         "associate": "associate, no vote",
         "dormant": "dormant, no vote",
         "suspended": f"suspended until {output.format_time(entry['suspended_until_ms'] or 0)}",
@@ -66,12 +66,12 @@ def show_tellers(state: CliContext, *, as_json: bool) -> None:
     output.print_table(("teller", "id", ""), rows)
     needed = response["needed"]
     tolerated = needed["may_be_away"]
-    text = f"{tolerated:,} of them may be away" if tolerated else "none may be away"
+    text = f"{tolerated:,} of them can be offline" if tolerated else "all must be online"
     output.print_line(
-        f"A decision is official when {needed['quorum']:,} of {needed['tellers']:,} have signed it: {text}."
+        f"A decision is final once {needed['quorum']:,} of {needed['tellers']:,} tellers have signed it: {text}."
     )
     if response["elected_until_ms"]:
-        output.print_line(f"The elected ones are so until {output.format_time(response['elected_until_ms'])}.")
+        output.print_line(f"The elected tellers serve until {output.format_time(response['elected_until_ms'])}.")
     if response["warning"]:
         output.print_line(response["warning"])
     if response["offices"]:
@@ -105,22 +105,22 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
         for entry in pending
     ]
     if rows:
-        output.print_table(("applicant", "id", "applied", "invited by", "not vouched for yet"), rows)
+        output.print_table(("applicant", "id", "applied", "invited by", "missing attestations"), rows)
     output.print_line(f"{output.pluralize(len(pending), 'application')}.")
     if pending and response["admission"] == "vote":
         name = pending[0]["member"][:SHORT_ID_LENGTH]
         output.print_line(f"Members are admitted by vote: coopnode vote propose 'Admit ...' --admit {name}")
     if any(entry["unmet"] for entry in pending):
-        output.print_line("Members vouch with: coopnode coop vouch ID CRITERION --until 1y")
+        output.print_line("To attest: coopnode coop vouch ID CRITERION --until 1y")
 
 
 @click.command("vouch")
 @click.argument("member")
 @click.argument("criterion")
 @click.option(
-    "--until", default="1y", show_default=True, metavar="TIME", help="How long your word holds; 0 takes it back."
+    "--until", default="1y", show_default=True, metavar="TIME", help="How long the attestation is valid; 0 revokes it."
 )
-@click.option("--why", default="", help="What you know of it, for all to read.")
+@click.option("--why", default="", help="Supporting details, visible to everyone.")
 @json_option
 @with_examples("coopnode coop vouch 'Mill Street Bakery' local --until 1y")
 @pass_state
@@ -136,15 +136,15 @@ def attest_member(state: CliContext, member: str, criterion: str, until: str, wh
         output.print_json(response)
     elif until_ms:
         output.print_line(
-            f"You vouch for {response['name']} until {output.format_time(until_ms)}: {response['question']}"
+            f"Attested for {response['name']} until {output.format_time(until_ms)}: {response['question']}"
         )
     else:
-        output.print_line(f"You do not vouch for {response['name']} any more: {response['question']}")
+        output.print_line(f"Revoked your attestation for {response['name']}: {response['question']}")
 
 
 @click.command("leave")
-@click.option("--why", default="", help="Your reason, for all to read.")
-@click.option("--yes", is_flag=True, help="Do not ask whether you mean it.")
+@click.option("--why", default="", help="Your reason, visible to everyone.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @with_examples("coopnode coop leave --why 'We close the shop'")
 @pass_state
@@ -152,12 +152,12 @@ def leave_coop(state: CliContext, why: str, *, yes: bool, as_json: bool) -> None
     """Leave the co-op. Rejoining requires a vote."""
     name = state.call("coop.show")["coop"]
     if not yes:
-        click.confirm(f"Leave '{name}'? Only a vote can take you in again", abort=True, err=True)
+        click.confirm(f"Leave '{name}'? Rejoining requires a vote", abort=True, err=True)
     response = state.call_and_broadcast("coop.leave", why=why)
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"You leave '{name}' with the next page of the minute book. Keep the node running until then.")
+    output.print_line(f"You will leave '{name}' with the next block. Keep the node running until then.")
 
 
 @click.command("wake")
@@ -170,11 +170,11 @@ def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    output.print_line("You have your vote again with the next page of the minute book.")
+    output.print_line("You can vote again from the next block.")
 
 
 @click.command()
-@click.option("--yes", is_flag=True, help="Do not ask whether you mean it.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @with_examples("coopnode coop reconvene")
 @pass_state
@@ -186,7 +186,7 @@ def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
     """
     if not yes:
         click.confirm(
-            "Go on without the tellers that do not answer? Members who do not call lose their vote",
+            "Continue without the unresponsive tellers? Members who do not join the call lose their vote",
             abort=True,
             err=True,
         )
@@ -198,6 +198,8 @@ def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
 
     calls, needed, wait = response["calls"], response["needed"], format_duration(response["wait_ms"])
     output.print_line(
-        f"{output.pluralize(calls, 'member')} of {needed:,} needed {'calls' if calls == 1 else 'call'} for it."
+        f"{output.pluralize(calls, 'member')} of the {needed:,} required {'calls' if calls == 1 else 'call'} for it."
     )
-    output.print_line(f"When there are enough, the tellers have {wait} to come back; then the others go on.")
+    output.print_line(
+        f"Once there are enough calls, the tellers have {wait} to return before the others continue without them."
+    )

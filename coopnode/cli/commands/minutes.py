@@ -28,13 +28,17 @@ p { margin: .2em 0; } ul { margin: .3em 0; padding-left: 1.2em; } li { margin: .
 
 
 @click.group(invoke_without_command=True)
-@click.option("--since", metavar="WHEN", help="From this page, day or age on: 400, 2027-03-01, 30d.")
-@click.option("--page", type=click.IntRange(0), help="One page alone, with the names of all who have voted.")
+@click.option("--since", metavar="WHEN", help="Start at this block, date or age: 400, 2027-03-01, 30d.")
+@click.option("--page", type=click.IntRange(0), help="Show one block, with the names of all voters.")
 @click.option(
-    "--limit", default=20, show_default=True, type=click.IntRange(1, 1000), help="How many pages at most, the latest."
+    "--limit",
+    default=20,
+    show_default=True,
+    type=click.IntRange(1, 1000),
+    help="Maximum number of blocks, counting from the latest.",
 )
 @click.option(
-    "--html", type=click.Path(dir_okay=False, path_type=Path), help="Write them to this file, for a browser to print."
+    "--html", type=click.Path(dir_okay=False, path_type=Path), help="Write the minutes to this printable HTML file."
 )
 @json_option
 @with_examples("coopnode minutes --since 30d", "coopnode minutes --since 2027-01-01 --limit 1000 --html minutes.html")
@@ -57,7 +61,7 @@ def minutes(
     if html is not None:
         html.write_text(_render_html(response), "utf-8")
         output.print_note(
-            f"{html} holds {output.pluralize(len(response['pages']), 'page')}. Open it in a browser to print it."
+            f"Wrote {output.pluralize(len(response['pages']), 'page')} to {html}. Open it in a browser to print it."
         )
         return
     output.print_line(f"Minutes of {response['coop']}")
@@ -71,11 +75,11 @@ def minutes(
             for text in _iter_voter_lines(entry):
                 output.print_line(f"    {text}")
         if not block["entries"]:
-            output.print_line("  Nothing was decided.")
+            output.print_line("  No decisions.")
     remaining = response["total"] - len(response["pages"])
     if remaining > 0 and page is None:
         output.print_note(
-            f"{output.pluralize(remaining, 'earlier page')} not shown: say --limit {min(response['total'], 1000)}."
+            f"{output.pluralize(remaining, 'earlier page')} not shown. Use --limit {min(response['total'], 1000)}."
         )
 
 
@@ -89,20 +93,20 @@ def _parse_since(text: str | None) -> Json:
         try:
             return {"since_ms": int(datetime.strptime(text, "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000}
         except (ValueError, OverflowError) as error:
-            raise InvalidInputError(f"'{text}' is not a day: write it as 2027-03-01.") from error
+            raise InvalidInputError(f"'{text}' is not a valid date: use the format 2027-03-01.") from error
     return {"since_ms": int(time.time() * 1_000) - governance_parsing.parse_duration(text)}
 
 
 def _format_title(block: Json) -> str:
     from coopnode.governance.labels import moment
 
-    name = "Charter" if block["secretary"] is None else f"Page {block['page']}"
+    name = "Charter" if block["secretary"] is None else f"Block {block['page']}"
     return f"{name}, {moment(block['time_ms'])}"
 
 
 def _format_signers(block: Json) -> str:
     return (
-        f"Written by {block['secretary_name']}, signed by {', '.join(block['signed_by'])}."
+        f"Proposed by {block['secretary_name']}, signed by {', '.join(block['signed_by'])}."
         if block["secretary"]
         else ""
     )
@@ -129,7 +133,7 @@ def _render_html(response: Json) -> str:
             + "</li>"
             for entry in block["entries"]
         ]
-        items_html = "\n".join(entries or ["<li>Nothing was decided.</li>"])
+        items_html = "\n".join(entries or ["<li>No decisions.</li>"])
         parts.append(
             f"<h2>{clean(_format_title(block))}</h2>\n<p "
             f'class="who">{clean(_format_signers(block))}</p>\n<ul>\n{items_html}\n</ul>'
@@ -154,6 +158,6 @@ def verify(state: CliContext, *, as_json: bool) -> None:
     else:
         output.print_line(response["text"])
         for fault in response["faults"]:
-            output.print_line(f"Page {fault['page']} is wrong: {fault['detail']} ({fault['reason']}).")
+            output.print_line(f"Block {fault['page']} is invalid: {fault['detail']} ({fault['reason']}).")
     if not response["sound"]:
         raise click.exceptions.Exit(1)

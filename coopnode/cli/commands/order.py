@@ -29,13 +29,13 @@ ORDER_FILTERS = ("all", "orders", "open", "closed", "offers")
 
 
 @order.command("list")
-@click.option("--bought", is_flag=True, help="What you have bought, not what you sell.")
-@click.option("--waiting", is_flag=True, help="Only those in which you have something to do.")
+@click.option("--bought", is_flag=True, help="Show purchases instead of sales.")
+@click.option("--waiting", is_flag=True, help="Only orders that need your action.")
 @click.option(
-    "--show", "shown", type=click.Choice(ORDER_FILTERS), default="orders", show_default=True, help="Which ones."
+    "--show", "shown", type=click.Choice(ORDER_FILTERS), default="orders", show_default=True, help="Filter by state."
 )
-@click.option("--find", "text", default="", help="A number, a name or an article.")
-@click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="At most so many.")
+@click.option("--find", "text", default="", help="Search by order number, name or product.")
+@click.option("--limit", type=click.IntRange(1, 1_000), default=50, show_default=True, help="Maximum number of orders.")
 @json_option
 @with_examples("coopnode order list --waiting", "coopnode order list --bought --find mill")
 @pass_state
@@ -49,7 +49,7 @@ def list_orders(
         output.print_json(response)
         return
     if not response["orders"]:
-        output.print_line("Nothing waits for you." if waiting else "There is no such order.")
+        output.print_line("No orders need your action." if waiting else "No orders found.")
         return
     from coopnode.sales.orders import labels as order_labels
 
@@ -67,7 +67,7 @@ def list_orders(
     ]
     output.print_table(("order", "stands", "you", "seller" if bought else "buyer", ">total", "changed"), rows)
     if response["total"] > len(rows):
-        output.print_note(f"And {response['total'] - len(rows):,} more: --limit shows them.")
+        output.print_note(f"{response['total'] - len(rows):,} more. Raise --limit to see them.")
 
 
 @order.command("show")
@@ -100,16 +100,16 @@ def show_pick_list(state: CliContext, *, as_json: bool) -> None:
             rows.append((entry["packs"], entry["sku"], entry["title"], breakdown))
         output.print_table((">packs", "sku", "article", "orders"), rows)
     else:
-        output.print_line("There is nothing to pick.")
+        output.print_line("Nothing to pick.")
 
 
 @order.command("export")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, writable=True))
-@click.option("--bought", is_flag=True, help="What you have bought, not what you sell.")
+@click.option("--bought", is_flag=True, help="Export purchases instead of sales.")
 @click.option(
-    "--show", "shown", type=click.Choice(ORDER_FILTERS), default="orders", show_default=True, help="Which ones."
+    "--show", "shown", type=click.Choice(ORDER_FILTERS), default="orders", show_default=True, help="Filter by state."
 )
-@click.option("--find", "text", default="", help="A number, a name or an article.")
+@click.option("--find", "text", default="", help="Search by order number, name or product.")
 @json_option
 @with_examples("coopnode order export orders.csv --show closed")
 @pass_state
@@ -127,14 +127,14 @@ def export_orders(state: CliContext, file: Path, *, bought: bool, shown: str, te
     if as_json:
         output.print_json({"file": str(file), "orders": written})
     else:
-        output.print_line(f"{output.pluralize(written, 'order')} in {file}.")
+        output.print_line(f"Exported {output.pluralize(written, 'order')} to {file}.")
 
 
 @order.command("document")
 @click.argument("name", metavar="ORDER")
 @click.argument("kind", type=click.Choice(["order", "confirmation", "parcel", "invoice", "credit"]))
-@click.option("--number", default="", help="Of the parcel, invoice or credit note; without it the latest.")
-@click.option("--file", type=click.Path(path_type=Path, dir_okay=False, writable=True), help="Where to write it.")
+@click.option("--number", default="", help="Number of the shipment, invoice or credit note. Default: the latest.")
+@click.option("--file", type=click.Path(path_type=Path, dir_okay=False, writable=True), help="Output file.")
 @json_option
 @with_examples("coopnode order document 2027-00012 invoice", "coopnode order document 2027-00012 parcel --number 2")
 @pass_state
@@ -164,14 +164,12 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
     if response["total"] > len(response["letters"]):
         output.print_note(f"And {response['total'] - len(response['letters']):,} more.")
     if not response["letters"]:
-        output.print_line("Every letter has arrived.")
+        output.print_line("All messages have been delivered.")
     if response["relays"]:
         names = ", ".join(entry["member_name"] for entry in response["relays"])
-        output.print_note(f"While this node is away, letters to you are kept by: {names}.")
+        output.print_note(f"While this node is offline, your messages are held by: {names}.")
     else:
-        output.print_note(
-            "Nobody keeps letters to you while this node is away: no other member's node can be called for that."
-        )
+        output.print_note("No relay is available to hold your messages while this node is offline.")
 
 
 # Buying
@@ -180,16 +178,16 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 @order.command("buy")
 @click.argument("member")
 @click.argument("items", nargs=-1, required=True)
-@click.option("--most", help="Order at once if goods and delivery cost no more than this.")
-@click.option("--currency", help="Currency of --most; without it that of the settings.")
-@click.option("--way", default="", help="Name of the way of delivery; without it the cheapest.")
-@click.option("--name", help="Who gets it; the seller alone reads this.")
+@click.option("--most", help="Order immediately if the total, including shipping, is at most this amount.")
+@click.option("--currency", help="Currency of --most. Default: the configured currency.")
+@click.option("--way", default="", help="Shipping method. Default: the cheapest.")
+@click.option("--name", help="Recipient's name, visible only to the seller.")
 @click.option("--address", help="Street and number.")
 @click.option("--postcode", help="Postcode.")
-@click.option("--city", help="Town.")
-@click.option("--country", help="Two letters (ISO 3166-1).")
-@click.option("--email", help="Where the seller may write to.")
-@click.option("--phone", help="Where the seller may call.")
+@click.option("--city", help="City.")
+@click.option("--country", help="Two-letter country code (ISO 3166-1).")
+@click.option("--email", help="Contact email address.")
+@click.option("--phone", help="Contact phone number.")
 @json_option
 @with_examples(
     "coopnode order buy 'Harbour Mill' flour-1kg=6 salt --most 25",
@@ -235,15 +233,15 @@ def buy_items(
         output.print_json(response)
     else:
         output.print_line(
-            f"Asked {response['member_name']}. `coopnode order show {response['thread'][:SHORT_ID_LENGTH]}` "
-            "says what comes of it."
+            f"Request sent to {response['member_name']}. Follow it with `coopnode order show "
+            f"{response['thread'][:SHORT_ID_LENGTH]}`."
         )
 
 
 @order.command("confirm")
 @click.argument("name", metavar="ORDER")
-@click.option("--way", default="", help="Name of the way of delivery; without it the first that is offered.")
-@click.option("--reference", help="Your own number for it.")
+@click.option("--way", default="", help="Shipping method. Default: the first one offered.")
+@click.option("--reference", help="Your own order reference.")
 @json_option
 @with_examples("coopnode order confirm 7c1f --way parcel")
 @pass_state
@@ -253,7 +251,7 @@ def confirm_quote(state: CliContext, name: str, *, way: str, reference: str | No
     shipping_methods = [entry["name"] for entry in (details["quote"] or {"delivery": []})["delivery"]]
     if way and way not in shipping_methods:
         raise InvalidInputError(
-            f"'{way}' is not among the ways of delivery: {', '.join(shipping_methods) or 'there is no offer yet'}."
+            f"'{way}' is not an available shipping method: {', '.join(shipping_methods) or 'there is no offer yet'}."
         )
     fields = {"delivery": shipping_methods.index(way) if way else 0} | ({"reference": reference} if reference else {})
     print_event_result(

@@ -29,19 +29,19 @@ def _order_argument(function: F) -> F:
 
 
 def _lines_option(function: F) -> F:
-    text = "Only this article; may be repeated. Without it: all that there is."
+    text = "Limit to this product. Repeatable. Default: all applicable lines."
     return click.option("--line", "lines", multiple=True, metavar="SKU[=PACKS]", help=text)(function)
 
 
 def _text_option(function: F) -> F:
-    return click.option("--text", help="What the other side reads with it.")(function)
+    return click.option("--text", help="Message to the other party.")(function)
 
 
 def _payment_options(function: F) -> F:
-    function = click.option("--how", help="Such as cash, or bank transfer.")(function)
-    return click.option("--amount", help="How much; without it what is open. With a minus: what was said by mistake.")(
-        function
-    )
+    function = click.option("--how", help="Payment method, such as cash or bank transfer.")(function)
+    return click.option(
+        "--amount", help="Amount. Default: the outstanding balance. Use a negative amount to correct a mistake."
+    )(function)
 
 
 # Seller actions
@@ -63,7 +63,7 @@ def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: 
 
 @order.command("refuse")
 @_order_argument
-@click.option("--why", required=True, help="What the buyer reads.")
+@click.option("--why", required=True, help="Reason shown to the buyer.")
 @json_option
 @with_examples("coopnode order refuse 7c1f --why 'We are closed this week.'")
 @pass_state
@@ -75,9 +75,9 @@ def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> No
 @order.command("send")
 @_order_argument
 @_lines_option
-@click.option("--carrier", help="Who carries it.")
-@click.option("--track", help="Number or link to follow it.")
-@click.option("--parcel", type=click.IntRange(1), help="A parcel that is packed already; without it a new one.")
+@click.option("--carrier", help="Name of the carrier.")
+@click.option("--track", help="Tracking number or link.")
+@click.option("--parcel", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one.")
 @_text_option
 @json_option
 @with_examples(
@@ -94,7 +94,7 @@ def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_js
 @order.command("ready")
 @_order_argument
 @_lines_option
-@click.option("--where", help="Where it lies, if not in your shop.")
+@click.option("--where", help="Pickup location, if not your shop.")
 @_text_option
 @json_option
 @with_examples("coopnode order ready 2027-00012 --where 'At the back door'")
@@ -165,8 +165,8 @@ def issue_invoice(state: CliContext, name: str, *, lines: tuple[str, ...], text:
 @order.command("credit")
 @_order_argument
 @_lines_option
-@click.option("--invoice", "bill", help="Number of the invoice that it takes back; without it the one that fits.")
-@click.option("--whole", is_flag=True, help="Take all of it back, the delivery too, to write it anew.")
+@click.option("--invoice", "bill", help="Number of the invoice to credit. Default: the matching one.")
+@click.option("--whole", is_flag=True, help="Credit the whole invoice, including shipping, so it can be reissued.")
 @_text_option
 @json_option
 @with_examples("coopnode order credit 2027-00012", "coopnode order credit 2027-00012 --whole")
@@ -200,7 +200,7 @@ def issue_credit_note(
 @order.command("receive")
 @_order_argument
 @_lines_option
-@click.option("--parcel", type=click.IntRange(1), help="Only this parcel.")
+@click.option("--parcel", type=click.IntRange(1), help="Limit to this shipment.")
 @_text_option
 @json_option
 @with_examples("coopnode order receive 2027-00012")
@@ -213,7 +213,7 @@ def mark_received(state: CliContext, /, name: str, *, lines: tuple[str, ...], as
 @order.command("return")
 @_order_argument
 @_lines_option
-@click.option("--why", required=True, help="What the seller reads.")
+@click.option("--why", required=True, help="Reason shown to the seller.")
 @json_option
 @with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --why 'The bag is open.'")
 @pass_state
@@ -271,7 +271,7 @@ def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bo
 @order.command("cancel")
 @_order_argument
 @_lines_option
-@click.option("--why", help="What the other side reads.")
+@click.option("--why", help="Reason shown to the other party.")
 @json_option
 @with_examples("coopnode order cancel 2027-00012 --line salt --why 'It is sold out.'")
 @pass_state
@@ -302,7 +302,7 @@ def erase_customer(state: CliContext, name: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"Name and address of order {response['order']} are gone from this node.")
+        output.print_line(f"Erased the name and address of order {response['order']} from this node.")
 
 
 # Helpers
@@ -350,7 +350,7 @@ def _resolve_lines(
         parse_sku_quantity, requested or [line["sku"] for line in order_lines if line[quantity_key]]
     ):
         if sku not in by_sku:
-            raise InvalidInputError(f"'{sku}' is not in this order. It has: {', '.join(by_sku)}.")
+            raise InvalidInputError(f"'{sku}' is not in this order. Its SKUs are: {', '.join(by_sku)}.")
         yield [by_sku[sku]["line"], by_sku[sku][quantity_key] if quantity is None else quantity]
 
 
@@ -405,9 +405,11 @@ def print_order(details: dict[str, Any]) -> None:
     from coopnode.protocol.orders.models import EXPORT
 
     if details["untaxed"] == EXPORT:
-        output.print_line("Without tax, as the goods leave the European Union: keep the proof that they have.")
+        output.print_line("Tax exempt: export from the European Union. Keep proof of export.")
     elif details["untaxed"]:
-        output.print_line(f"Without tax, to the firm with the VAT id {details['vat_id']}: check that it is its own.")
+        output.print_line(
+            f"Reverse charge to the business with VAT ID {details['vat_id']}. Verify that the ID belongs to the buyer."
+        )
     if details["lines"]:
         columns = (">packs", "sku", "article", ">each", ">together", ">sent", ">here", ">back")
         output.print_table(columns, map(_format_line, details["lines"]))
@@ -418,15 +420,15 @@ def print_order(details: dict[str, Any]) -> None:
         paid_text = f", paid {details['paid']['text']}" if details["paid"]["minor"] else ""
         output.print_line(f"{'Total' if details['delivery'] else 'Goods'} {details['sum']['total']['text']}{paid_text}")
     if details["reference"]:
-        output.print_line(f"The buyer's number: {details['reference']}")
+        output.print_line(f"Buyer's reference: {details['reference']}")
     if details["status"] == "quoted":
         _print_quote(details)
     if details["on_bill"]:
         month = details["bill_month"]
-        when = f"{month // 100}-{month % 100:02}" if month else "the month in which the goods arrive"
-        output.print_line(f"It goes on the co-op's bill of {when}: nobody pays it by itself.")
+        when = f"{month // 100}-{month % 100:02}" if month else "the month of delivery"
+        output.print_line(f"Settled through the co-op's statement for {when}; no separate payment is needed.")
     if fee := details["coop_fee"]:
-        label = f"The co-op gets from {fee['by_name']}" if fee["by_name"] else "Your fee to the co-op"
+        label = f"Co-op fee paid by {fee['by_name']}" if fee["by_name"] else "Your co-op fee"
         output.print_line(f"{label}: {fee['text']} ({fee['fee_bp'] / 100:g} %)")
     output.print_line()
     for entry in details["history"]:
@@ -441,12 +443,12 @@ def print_order(details: dict[str, Any]) -> None:
 def _print_quote(details: dict[str, Any]) -> None:
     """Print a quote's total for each shipping method."""
     for shipping_method in details["quote"]["delivery"]:
-        output.print_line(f"   {shipping_method['total']['text']} with delivery '{shipping_method['name']}'")
+        output.print_line(f"   {shipping_method['total']['text']} with shipping method '{shipping_method['name']}'")
     if details["quote"]["held_ms"]:
-        output.print_line(f"Kept for the buyer until {output.format_time(details['quote']['held_ms'])[:16]}.")
+        output.print_line(f"Reserved until {output.format_time(details['quote']['held_ms'])[:16]}.")
     if details["side"] == BUYER:
         first = details["quote"]["delivery"][0]["name"]
-        output.print_line(f"To say yes: `coopnode order confirm {details['thread'][:SHORT_ID_LENGTH]} --way '{first}'`")
+        output.print_line(f"To accept: `coopnode order confirm {details['thread'][:SHORT_ID_LENGTH]} --way '{first}'`")
 
 
 def _format_line(line: dict[str, Any]) -> tuple[object, ...]:

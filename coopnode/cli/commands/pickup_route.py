@@ -21,13 +21,13 @@ def pickup_route() -> None:
 
 @pickup_route.command("set")
 @click.argument("name")
-@click.option("--fee", required=True, help="For any tour, such as 2.00.")
-@click.option("--per-stop", default="0", help="For each member on the way.")
-@click.option("--per-km", default="0", help="For each kilometre begun, from your place over the members to the buyer.")
-@click.option("--currency", help="Currency of all three; without it that of the settings.")
-@click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Only so many kilometres around you.")
-@click.option("--most-kg", type=click.FloatRange(0.001, 1_000_000), help="The greatest load.")
-@click.option("--tax", type=click.FloatRange(0, 100), help="Percent of tax in these prices.")
+@click.option("--fee", required=True, help="Base fee per route, such as 2.00.")
+@click.option("--per-stop", default="0", help="Fee per seller visited.")
+@click.option("--per-km", default="0", help="Fee per started kilometer, from you via the sellers to the buyer.")
+@click.option("--currency", help="Currency of these fees. Default: the configured currency.")
+@click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
+@click.option("--most-kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
+@click.option("--tax", type=click.FloatRange(0, 100), help="Tax rate included in the fees, in percent.")
 @json_option
 @with_examples("coopnode tour set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50 --within 8 --most-kg 80 --tax 19")
 @pass_state
@@ -65,7 +65,7 @@ def set_pickup_route(
         fields["tax_bp"] = round(tax * 100)
     response = state.call("tour.set", name=name, said=fields)
     output.print_published(
-        response, f"Buyers are offered your tours with '{name}' where they save something.", as_json=as_json
+        response, f"Saved pickup route '{name}'. It is offered to buyers when it saves them money.", as_json=as_json
     )
 
 
@@ -81,10 +81,10 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
         return
     if response["tours"]:
         output.print_table(
-            ("name", ">a tour", ">a stop", ">a km", "how far", "load"), map(_format_row, response["tours"])
+            ("name", ">a tour", ">a stop", ">a km", "range", "load"), map(_format_row, response["tours"])
         )
     else:
-        output.print_line("You make no tours so far: `coopnode tour set` says on what terms you do.")
+        output.print_line("No pickup routes yet. Add one with `coopnode tour set`.")
     output.print_publishing_status(response)
 
 
@@ -96,10 +96,10 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
 def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a pickup route."""
     response = state.call("tour.remove", name=name)
-    output.print_published(response, f"'{name}' is gone.", as_json=as_json)
+    output.print_published(response, f"Removed '{name}'.", as_json=as_json)
 
 
 def _format_row(route: dict[str, Any]) -> tuple[str, ...]:
-    radius = "" if route["within_m"] is None else f"{route['within_m'] / THOUSAND:g} km around you"
+    radius = "" if route["within_m"] is None else f"within {route['within_m'] / THOUSAND:g} km"
     load = "" if route["most_g"] is None else f"{route['most_g'] / THOUSAND:g} kg"
     return route["name"], route["fee"], route["per_stop"], route["per_km"], radius, load

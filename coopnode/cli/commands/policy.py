@@ -14,8 +14,8 @@ QUOTA_PREFIX = "quota_"
 
 @click.command()
 @click.argument("name", required=False)
-@click.option("--history", is_flag=True, help="With NAME: what it has been since the co-op began.")
-@click.option("--all", "everything", is_flag=True, help="Also quotas that nobody has changed.")
+@click.option("--history", is_flag=True, help="With NAME: show all past values.")
+@click.option("--all", "everything", is_flag=True, help="Include quotas that have their default value.")
 @json_option
 @with_examples("coopnode policy", "coopnode policy fee --history")
 @pass_state
@@ -25,7 +25,7 @@ def policy(state: CliContext, name: str | None, *, history: bool, everything: bo
     With NAME, show that parameter's bounds, the range allowed for a single decision, and when it last changed.
     """
     if history and name is None:
-        raise click.UsageError("--history needs the NAME of a value: coopnode policy fee --history")
+        raise click.UsageError("--history requires a parameter NAME: coopnode policy fee --history")
     response = state.call("coop.policy", name=name)
     if as_json:
         output.print_json(response)
@@ -43,7 +43,7 @@ def _print_policy(response: dict[str, Any], *, everything: bool) -> None:
         if everything or entry["page"] is not None or not entry["name"].startswith(QUOTA_PREFIX)
     ]
     output.print_table(
-        ("name", "value", "one decision may set", "since", "page", "decided as"),
+        ("name", "value", "range per decision", "since", "page", "decision class"),
         [
             (
                 entry["name"],
@@ -57,9 +57,11 @@ def _print_policy(response: dict[str, Any], *, everything: bool) -> None:
         ],
     )
     if len(visible) < len(values):
-        output.print_line(f"{len(values) - len(visible)} quotas stand as they come: `coopnode policy --all`.")
+        output.print_line(
+            f"{len(values) - len(visible)} quotas with default values are hidden. See `coopnode policy --all`."
+        )
     output.print_line()
-    output.print_table(("decided as", "how"), [(entry["decision"], entry["text"]) for entry in response["charter"]])
+    output.print_table(("decision class", "how"), [(entry["decision"], entry["text"]) for entry in response["charter"]])
 
 
 def _print_parameter(parameter: dict[str, Any], *, history: bool) -> None:
@@ -68,16 +70,18 @@ def _print_parameter(parameter: dict[str, Any], *, history: bool) -> None:
         output.print_line(f"Meaning: {parameter['meaning']}.")
     if parameter["bounds"]:
         low, high = parameter["bounds_text"]
-        output.print_line(f"It can be from {low} to {high}; one decision may set it from {_format_range(parameter)}.")
+        output.print_line(
+            f"Allowed range: {low} to {high}. A single decision can set it from {_format_range(parameter)}."
+        )
     elif parameter["words"]:
-        output.print_line(f"It can be: {', '.join(parameter['words'])}.")
+        output.print_line(f"Allowed values: {', '.join(parameter['words'])}.")
     output.print_line(
-        f"It holds since {_format_since(parameter)}, page {_format_block(parameter)}."
+        f"In effect since {_format_since(parameter)}, block {_format_block(parameter)}."
         if parameter["page"] is not None
-        else "Nobody has changed it."
+        else "It has its default value."
     )
     if parameter["rule"]:
-        output.print_line(f"Decided as '{parameter['decision']}': {parameter['rule']['text']}.")
+        output.print_line(f"Decision class '{parameter['decision']}': {parameter['rule']['text']}.")
     if history:
         output.print_line()
         rows = [

@@ -12,14 +12,14 @@ import click
 from coopnode.common.errors import InvalidInputError
 
 sheet_option = click.option(
-    "--sheet", type=click.Path(path_type=Path, dir_okay=False), help="Write the new recovery key on a page to print."
+    "--sheet", type=click.Path(path_type=Path, dir_okay=False), help="Write the new recovery key to a printable file."
 )
 
 
 def check_sheet_path(file: Path | None) -> None:
     """Raise InvalidInputError if the sheet could not be written. Call before generating the key."""
     if file is not None and (file.exists() or not file.absolute().parent.is_dir()):
-        raise InvalidInputError(f"{file} exists already, or its folder does not. Name another file.")
+        raise InvalidInputError(f"{file} already exists or its directory is missing. Choose another path.")
 
 
 def write_recovery_sheet(file: Path, details: dict[str, Any]) -> None:

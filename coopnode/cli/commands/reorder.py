@@ -17,8 +17,8 @@ def reorder() -> None:
 @reorder.command("set")
 @click.argument("sku")
 @click.argument("point")
-@click.option("--lot", default=1, show_default=True, type=click.IntRange(1), help="How many to buy then.")
-@click.option("--buy", "line", default="", help="What to buy instead, as on a shopping list: '25 kg rye flour'.")
+@click.option("--lot", default=1, show_default=True, type=click.IntRange(1), help="Quantity to reorder.")
+@click.option("--buy", "line", default="", help="Shopping list line to use instead: '25 kg rye flour'.")
 @json_option
 @with_examples("coopnode reorder set RYE-1KG 5 --lot 24", "coopnode reorder set RYE-1KG 5 --buy '25 kg rye flour'")
 @pass_state
@@ -32,7 +32,7 @@ def set_rule(state: CliContext, sku: str, point: str, *, lot: int, line: str, as
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"When {response['point']} or fewer {sku} are left, you buy: {response['line']}")
+        output.print_line(f"When {response['point']} or fewer {sku} are left, reorder: {response['line']}")
 
 
 @reorder.command()
@@ -46,11 +46,11 @@ def remove(state: CliContext, sku: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"{sku} is not watched any more.")
+        output.print_line(f"Removed the reorder point for {sku}.")
 
 
 @reorder.command("list")
-@click.option("--only-list", is_flag=True, help="Print nothing but the shopping list of what runs low.")
+@click.option("--only-list", is_flag=True, help="Print only the shopping list of low-stock items.")
 @json_option
 @with_examples("coopnode reorder list", "coopnode reorder list --only-list > list.txt")
 @pass_state
@@ -77,6 +77,6 @@ def list_rules(state: CliContext, *, only_list: bool, as_json: bool) -> None:
             )
             for entry in products
         ]
-        output.print_table((" ", "sku", "title", ">left", ">buy at", "then buy"), rows)
+        output.print_table((" ", "sku", "title", ">left", ">reorder at", "reorder"), rows)
     low = sum(entry["is_low"] for entry in products)
-    output.print_line(f"{low} of {output.pluralize(len(products), 'article')} to be bought again.")
+    output.print_line(f"{low} of {output.pluralize(len(products), 'article')} to reorder.")

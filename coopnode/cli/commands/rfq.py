@@ -20,12 +20,16 @@ def rfq() -> None:
 
 @rfq.command("add")
 @click.argument("what")
-@click.option("--text", default="", help="More about it.")
-@click.option("--days", default=30, show_default=True, type=click.IntRange(1, 366), help="For how long.")
-@click.option("--purpose", default="", help="What for, if you do not know yet what you need.")
+@click.option("--text", default="", help="Description.")
+@click.option(
+    "--days", default=30, show_default=True, type=click.IntRange(1, 366), help="Days until the request expires."
+)
+@click.option("--purpose", default="", help="The intended purpose, if you do not know which product you need.")
 @click.option("--where", default="", help="Where you need it.")
-@click.option("--budget", default="", help="What it may cost, such as '1200 EUR'.")
-@click.option("--kind", type=click.Choice(["help", "offer"]), help="You ask for help, or offer it to others.")
+@click.option("--budget", default="", help="Budget, such as '1200 EUR'.")
+@click.option(
+    "--kind", type=click.Choice(["help", "offer"]), help="Ask for help or offer it, instead of requesting a product."
+)
 @json_option
 @with_examples(
     "coopnode wanted add '200 kg rye'",
@@ -36,7 +40,7 @@ def rfq() -> None:
 def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: bool, **said: Any) -> None:
     """Post a public request, written like a shopping list line."""
     response = state.call("wanted.add", what=what, kind=kind or "", **said)
-    output.print_published(response, f"Wanted: {response['title']}", as_json=as_json)
+    output.print_published(response, f"Posted request: {response['title']}", as_json=as_json)
 
 
 @rfq.command("remove")
@@ -47,7 +51,7 @@ def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: b
 def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
     """Withdraw a request."""
     response = state.call("wanted.remove", what=what)
-    output.print_published(response, f"No longer wanted: {what}", as_json=as_json)
+    output.print_published(response, f"Withdrew request: {what}", as_json=as_json)
 
 
 @rfq.command("list")
@@ -60,7 +64,7 @@ def list_requests(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    for kind, heading in (("", ""), ("help", "Help that is asked for:"), ("offer", "Help that is offered:")):
+    for kind, heading in (("", ""), ("help", "Help wanted:"), ("offer", "Help offered:")):
         rows = [
             (
                 entry["title"],
@@ -75,7 +79,7 @@ def list_requests(state: CliContext, *, as_json: bool) -> None:
         if rows:
             if heading:
                 output.print_line(heading)
-            output.print_table(("what", ">how much", "where", ">up to", "who", "since"), rows)
+            output.print_table(("what", ">quantity", "where", ">budget", "who", "since"), rows)
     output.print_line(f"{output.pluralize(len(response['wanted']), 'thing')} wanted.")
 
 
@@ -86,15 +90,15 @@ def _format_author(entry: dict[str, Any]) -> tuple[str, str]:
 @rfq.command("answer")
 @click.argument("member")
 @click.argument("what")
-@click.option("--text", required=True, help="What you write to the other member.")
+@click.option("--text", required=True, help="Your message.")
 @click.option(
     "--kind",
     type=click.Choice(["offer", "goal", "help"]),
     default="offer",
     show_default=True,
-    help="You have it; you want to look at the goal first; or you can help.",
+    help="Offer a product, propose to discuss the goal first, or offer help.",
 )
-@click.option("--sku", "goods", multiple=True, help="An article of yours that would do; may be repeated.")
+@click.option("--sku", "goods", multiple=True, help="One of your products that fits the request. Repeatable.")
 @json_option
 @with_examples(
     "coopnode wanted answer bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
@@ -109,7 +113,7 @@ def respond_to_request(
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"Your answer is on its way to {response['member_name']}: {response['title']}")
+        output.print_line(f"Response sent to {response['member_name']}: {response['title']}")
 
 
 @rfq.command("answers")
@@ -122,25 +126,25 @@ def list_responses(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    for name, heading in (("answers", "To what you look for:"), ("given", "Yours to others:")):
+    for name, heading in (("answers", "Received:"), ("given", "Sent:")):
         for entry in response[name]:
             if entry is response[name][0]:
                 output.print_line(heading)
-            title = entry["title"] or "no longer wanted"
+            title = entry["title"] or "request withdrawn"
             output.print_line(
                 f"  {entry['answer'][:SHORT_ID_LENGTH]}  {entry['member_name']} ({entry['kind']}), {title}"
             )
             output.print_line(f"    {entry['text']}")
             if entry["goods"]:
-                output.print_line(f"    Articles: {', '.join(entry['goods'])}")
+                output.print_line(f"    Products: {', '.join(entry['goods'])}")
             if entry["room"]:
-                output.print_line(f"    Goes on in: coopnode room show {entry['room'][:SHORT_ID_LENGTH]}")
-    output.print_line(f"{output.pluralize(len(response['answers']), 'answer')} to what you look for.")
+                output.print_line(f"    Continued in: coopnode room show {entry['room'][:SHORT_ID_LENGTH]}")
+    output.print_line(f"{output.pluralize(len(response['answers']), 'answer')} to your requests.")
 
 
 @rfq.command("meet")
 @click.argument("answers", nargs=-1, required=True)
-@click.option("--title", default="", help="What the room is about; without it what you look for.")
+@click.option("--title", default="", help="Title of the room. Default: that of your request.")
 @json_option
 @with_examples("coopnode wanted meet solar", "coopnode wanted meet 7c1f9a02 heat --title 'Less energy'")
 @pass_state
@@ -155,10 +159,10 @@ def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title
 @rfq.command("ask")
 @click.argument("title")
 @click.argument("members", nargs=-1, required=True)
-@click.option("--goal", default="", help="What you want to reach.")
-@click.option("--measure", "measures", multiple=True, help="How it is measured: 'Energy [kWh]: 5200 -> 2600'.")
-@click.option("--budget", default="", help="What it may cost, such as '1200 EUR'.")
-@click.option("--apart", is_flag=True, help="A room with each: they do not see each other's offers.")
+@click.option("--goal", default="", help="The goal.")
+@click.option("--measure", "measures", multiple=True, help="Success metric: 'Energy [kWh]: 5200 -> 2600'.")
+@click.option("--budget", default="", help="Budget, such as '1200 EUR'.")
+@click.option("--apart", is_flag=True, help="Open one room per member, so they cannot see each other's offers.")
 @json_option
 @with_examples("coopnode wanted ask 'Less energy' solar heat --goal 'Halve the bill' --apart")
 @pass_state

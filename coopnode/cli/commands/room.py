@@ -15,11 +15,7 @@ from coopnode.cli.commands.room_goals import drop_unset_options, goal_options, r
 from coopnode.cli.commands.room_output import DEFAULT_MAX_MESSAGES, RoomPrinter, format_day, get_unique_prefix_length
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
-_PENDING_LABELS = {
-    "sign": "your signature",
-    "promise": "your word on a promise",
-    "renewal": "what becomes of a contract",
-}
+_PENDING_LABELS = {"sign": "your signature", "promise": "promise confirmation", "renewal": "renewal decision"}
 
 
 @click.group()
@@ -57,22 +53,20 @@ def list_rooms(state: CliContext, *, as_json: bool) -> None:
         for entry in rooms
     ]
     if rows:
-        output.print_table(
-            ("room", "title", "you are", ">people", "state", "waits for", "your next date", "news"), rows
-        )
+        output.print_table(("room", "title", "your role", ">people", "state", "pending", "next due", "news"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'room')}.")
 
 
 @room.command("open")
 @click.argument("title")
-@click.option("--invite", "invited", multiple=True, metavar="MEMBER", help="Who could help, as a seller. Repeatable.")
-@click.option("--name", default="", help="What the others call you here; without it the name of your shop.")
-@click.option("--goal", help="What shall be reached, in your words. It can wait until you have talked.")
+@click.option("--invite", "invited", multiple=True, metavar="MEMBER", help="Invite a member as a seller. Repeatable.")
+@click.option("--name", default="", help="Your display name in the room. Default: your shop's name.")
+@click.option("--goal", help="The goal in your own words. You can add it later.")
 @goal_options
 @json_option
 @with_examples(
     "coopnode room open 'Energy' --invite 'Solar Hill' --goal 'Halve our energy bill' --budget '12000 EUR'",
-    "coopnode room open 'A till that knows our stock' --invite 'Till Works'",
+    "coopnode room open 'Point of sale with live stock' --invite 'POS Works'",
 )
 @pass_state
 def open_room(
@@ -92,14 +86,18 @@ def open_room(
     output.print_line(
         RoomPrinter(response).format_participants()
         if len(response["people"]) > 1
-        else "Let others in: `coopnode room invite`."
+        else "Invite participants with `coopnode room invite`."
     )
 
 
 @room.command("show")
 @click.argument("room")
 @click.option(
-    "--talk", default=DEFAULT_MAX_MESSAGES, show_default=True, type=click.IntRange(0), help="So many lines of the talk."
+    "--talk",
+    default=DEFAULT_MAX_MESSAGES,
+    show_default=True,
+    type=click.IntRange(0),
+    help="Number of messages to show.",
 )
 @json_option
 @with_examples("coopnode room show energy", "coopnode room show energy --talk 100")
@@ -118,15 +116,13 @@ def show_room(state: CliContext, room: str, talk: int, *, as_json: bool) -> None
 @room.command("say")
 @click.argument("room")
 @click.argument("text")
-@click.option(
-    "--about", metavar="KEY", help="What it is about: the key of a task, promise, scenario ..., or its beginning."
-)
+@click.option("--about", metavar="KEY", help="Key or key prefix of the related task, promise, scenario or other item.")
 @json_option
 @with_examples("coopnode room say energy 'The meter is behind the oven.'")
 @pass_state
 def post_message(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
     """Post TEXT to everyone in ROOM."""
-    run_room_action(state, room, "say", said, as_json, lambda response: f"Said in {response['title']}.")
+    run_room_action(state, room, "say", said, as_json, lambda response: f"Posted in {response['title']}.")
 
 
 # Participants
@@ -135,16 +131,16 @@ def post_message(state: CliContext, /, room: str, *, as_json: bool, **said: Any)
 @room.command("invite")
 @click.argument("room")
 @click.argument("member", default="")
-@click.option("--guest", default="", metavar="NAME", help="Instead of a member: somebody who gets a private link.")
+@click.option("--guest", default="", metavar="NAME", help="Invite a guest by private link instead of a member.")
 @click.option(
     "--role",
     type=click.Choice(("seller", "expert", "partner")),
     default="seller",
     show_default=True,
-    help="Sellers sign goal and measures with you; experts and partners do not.",
+    help="Sellers co-sign the goal and measures; experts and partners do not.",
 )
-@click.option("--email", default="", help="With --guest: where your node writes to them when something is new.")
-@click.option("--without-talk", is_flag=True, help="Do not show them what was said so far; all else they can read.")
+@click.option("--email", default="", help="With --guest: email address for notifications.")
+@click.option("--without-talk", is_flag=True, help="Hide earlier messages from the new participant.")
 @json_option
 @with_examples(
     "coopnode room invite energy 'Heat Works' --role expert",
@@ -212,7 +208,7 @@ def replace_guest_link(state: CliContext, room: str, guest: str, *, as_json: boo
 @room.command("remove")
 @click.argument("room")
 @click.argument("who")
-@click.option("--why", default="", help="Everybody in the room reads it.")
+@click.option("--why", default="", help="Reason shown to everyone in the room.")
 @json_option
 @with_examples("coopnode room remove energy 'Heat Works' --why 'They have no time this year.'")
 @pass_state
@@ -226,7 +222,7 @@ def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **said
 
 @room.command("leave")
 @click.argument("room")
-@click.option("--why", default="", help="Everybody in the room reads it.")
+@click.option("--why", default="", help="Reason shown to everyone in the room.")
 @json_option
 @with_examples("coopnode room leave energy --why 'We have no time this year.'")
 @pass_state
@@ -246,7 +242,7 @@ def delete_room(state: CliContext, room: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
     else:
-        output.print_line("Your node has forgotten it.")
+        output.print_line("The room was deleted from your node.")
 
 
 def _print_link(state: CliContext, secret: str) -> None:
@@ -261,12 +257,12 @@ def _print_link(state: CliContext, secret: str) -> None:
     public_url = config.public_url.rstrip("/")
     output.print_line(f"{public_url or local_url}/room/{secret}")
     output.print_note(
-        "Whoever has this link takes part under this guest's name: send it to nobody else. It is shown once."
+        "Anyone with this link can act as this guest, so do not share it with others. It is shown only once."
     )
     if not public_url:
         output.print_note(
-            "That address works on this machine only. To let in somebody from elsewhere, set 'public_url' in the "
-            "settings of this node first: docs/how-to.md, “Be reached by others”."
+            "That address only works on this machine. To invite someone elsewhere, set 'public_url' in this "
+            "node's settings first."
         )
 
 

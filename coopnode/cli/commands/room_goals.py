@@ -58,11 +58,11 @@ def goal_options(function: F) -> F:
             "--measure",
             "measures",
             multiple=True,
-            help="How one sees it: 'Energy [kWh]: 5200 -> 2600 by 2027-12-31 (meter)'. Repeatable.",
+            help="Success metric: 'Energy [kWh]: 5200 -> 2600 by 2027-12-31 (meter)'. Repeatable.",
         ),
-        click.option("--budget", help="What it may cost, such as '12000 EUR'."),
-        click.option("--constraints", help="What must not happen, or must stay."),
-        click.option("--problem", help="What is wrong today."),
+        click.option("--budget", help="Budget, such as '12000 EUR'."),
+        click.option("--constraints", help="Constraints to respect."),
+        click.option("--problem", help="The problem to solve."),
     ):
         function = option(function)
     return function
@@ -75,11 +75,11 @@ def goal_options(function: F) -> F:
 @click.argument("room")
 @click.argument("goal", required=False)
 @goal_options
-@click.option("--why", help="Why it changes.")
+@click.option("--why", help="Reason for the change.")
 @json_option
 @with_examples(
     "coopnode room propose energy 'Halve our energy bill' --measure 'Energy [kWh]: 5200 -> 2600 by 2027-12-31'",
-    "coopnode room propose energy --budget '15000 EUR' --why 'The roof must be mended first.'",
+    "coopnode room propose energy --budget '15000 EUR' --why 'The roof must be repaired first.'",
 )
 @pass_state
 def propose_goal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
@@ -92,7 +92,7 @@ def propose_goal(state: CliContext, /, room: str, *, as_json: bool, **said: Any)
 
 @click.command("agree")
 @click.argument("room")
-@click.option("--proposal", metavar="KEY", help="Which one; without it the latest that waits for you.")
+@click.option("--proposal", metavar="KEY", help="Proposal to sign. Default: the latest one awaiting your response.")
 @json_option
 @with_examples("coopnode room agree energy")
 @pass_state
@@ -104,20 +104,27 @@ def sign_proposal(state: CliContext, /, room: str, *, as_json: bool, **said: Any
 @click.command("decline")
 @click.argument("room")
 @click.argument("why")
-@click.option("--proposal", metavar="KEY", help="Which one; without it the latest that waits for you.")
+@click.option("--proposal", metavar="KEY", help="Proposal to decline. Default: the latest one awaiting your response.")
 @json_option
-@with_examples("coopnode room decline energy 'Not before the roof is mended.'")
+@with_examples("coopnode room decline energy 'Not before the roof is repaired.'")
 @pass_state
 def decline_proposal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
     """Decline the proposal in ROOM, with the reason WHY."""
-    run_room_action(state, room, "decline", said, as_json, lambda _: "You have said no. The others read why.")
+    run_room_action(
+        state,
+        room,
+        "decline",
+        said,
+        as_json,
+        lambda _: "Proposal declined. The other participants can see your reason.",
+    )
 
 
 def _format_signature_status(response: Json) -> str:
     """Describe whose signatures are still missing."""
     if not response["proposals"]:
-        return "All have signed: goal and measures hold."
-    return f"Signed by you. It holds once these have signed, too: {', '.join(response['proposals'][0]['missing'])}."
+        return "Everyone has signed. The goal and measures are in effect."
+    return f"Signed. Still waiting for: {', '.join(response['proposals'][0]['missing'])}."
 
 
 # Scenarios
@@ -126,10 +133,14 @@ def _format_signature_status(response: Json) -> str:
 @click.command("scenario")
 @click.argument("room")
 @click.argument("name", required=False)
-@click.option("--key", help="Change this scenario: its key, or how its name begins.")
+@click.option("--key", help="Edit the scenario with this key or name prefix.")
 @click.option("--row", "rows", multiple=True, help="'name = 20 | 25 | 30', one number, or a formula. Repeatable.")
-@click.option("--table", type=click.Path(path_type=Path, allow_dash=True), help="A file with all rows; - to type them.")
-@click.option("--text", help="More about it.")
+@click.option(
+    "--table",
+    type=click.Path(path_type=Path, allow_dash=True),
+    help="File containing all rows, or - for standard input.",
+)
+@click.option("--text", help="Description.")
 @json_option
 @with_examples(
     "coopnode room scenario energy Panels --row 'panels = 20 | 25 | 30' --row 'saved kWh = panels * 90'",
@@ -154,19 +165,17 @@ def _read_table(file: Path) -> str:
     with click.open_file(str(file), "rb") as stream:
         data: bytes = stream.read(MAX_TABLE_BYTES + 1)
     if len(data) > MAX_TABLE_BYTES:
-        raise InvalidInputError(f"{file} is too long for a table of a scenario.")
+        raise InvalidInputError(f"{file} is too large for a scenario table.")
     try:
         return data.decode("utf-8-sig")
     except UnicodeDecodeError:
-        raise InvalidInputError(
-            f"{file} is no text: write lines such as 'panels = 20 | 25 | 30', saved as UTF-8."
-        ) from None
+        raise InvalidInputError(f"{file} is not UTF-8 text. Expected lines such as 'panels = 20 | 25 | 30'.") from None
 
 
 @click.command("choose")
 @click.argument("room")
 @click.argument("key", metavar="SCENARIO")
-@click.option("--why", help="What has decided it.")
+@click.option("--why", help="Reason for the choice.")
 @json_option
 @with_examples("coopnode room choose energy panels --why 'It pays back soonest.'")
 @pass_state
@@ -181,15 +190,15 @@ def choose_scenario(state: CliContext, /, room: str, *, as_json: bool, **said: A
 @click.command("task")
 @click.argument("room")
 @click.argument("title", required=False)
-@click.option("--key", help="Change this task: its key, or how its title begins.")
-@click.option("--text", help="More about it.")
-@click.option("--who", help="Who does it: a name in the room.")
-@click.option("--due", metavar="DAY", help="Until when, such as 2027-02-01.")
-@click.option("--state", type=click.Choice(("open", "doing", "done", "dropped")), help="How it stands.")
-@click.option("--milestone/--no-milestone", default=None, help="Whether it is a day that matters to all.")
-@click.option("--needs", multiple=True, help="What has to be bought for it: '25 solar panels'. Repeatable.")
-@click.option("--after", multiple=True, metavar="KEY", help="A task that comes first. Repeatable.")
-@click.option("--evidence", multiple=True, help="What shows that it is done: a number, a link. Repeatable.")
+@click.option("--key", help="Edit the task with this key or title prefix.")
+@click.option("--text", help="Description.")
+@click.option("--who", help="Assignee: the name of a participant.")
+@click.option("--due", metavar="DAY", help="Due date, such as 2027-02-01.")
+@click.option("--state", type=click.Choice(("open", "doing", "done", "dropped")), help="Status.")
+@click.option("--milestone/--no-milestone", default=None, help="Whether the task is a milestone.")
+@click.option("--needs", multiple=True, help="Item to buy for the task: '25 solar panels'. Repeatable.")
+@click.option("--after", multiple=True, metavar="KEY", help="A task that this one depends on. Repeatable.")
+@click.option("--evidence", multiple=True, help="Evidence of completion, such as a number or link. Repeatable.")
 @json_option
 @with_examples(
     "coopnode room task energy 'Mount the panels' --who 'Heat Works' --due 2027-02-01",
@@ -205,9 +214,9 @@ def save_task(state: CliContext, /, room: str, needs: tuple[str, ...], *, as_jso
 @click.command("promise")
 @click.argument("room")
 @click.argument("text", required=False)
-@click.option("--key", help="Change this promise: its key, or how its text begins.")
-@click.option("--who", help="Who delivers it: a name in the room. They are asked whether they do.")
-@click.option("--due", metavar="DAY", help="Until when, such as 2027-03-20.")
+@click.option("--key", help="Edit the promise with this key or text prefix.")
+@click.option("--who", help="The responsible participant, who is asked to confirm.")
+@click.option("--due", metavar="DAY", help="Due date, such as 2027-03-20.")
 @json_option
 @with_examples("coopnode room promise energy 'Ready before Easter' --who 'Heat Works' --due 2027-03-20")
 @pass_state
@@ -219,8 +228,8 @@ def save_promise(state: CliContext, /, room: str, *, as_json: bool, **said: Any)
 @click.command("take")
 @click.argument("room")
 @click.argument("key", metavar="PROMISE")
-@click.option("--no", "is_no", is_flag=True, help="You do not deliver it; then say --why.")
-@click.option("--why", help="The others read it.")
+@click.option("--no", "is_no", is_flag=True, help="Decline the promise. Requires --why.")
+@click.option("--why", help="Reason shown to the other participants.")
 @json_option
 @with_examples("coopnode room take energy ready", "coopnode room take energy ready --no --why 'Only after Easter.'")
 @pass_state
@@ -230,16 +239,16 @@ def respond_to_promise(state: CliContext, /, room: str, *, is_no: bool, as_json:
     PROMISE is a key or text prefix.
     """
     said["taken"] = "no" if is_no else "yes"
-    verdict = "You do not deliver it" if is_no else "You deliver it"
+    verdict = "Promise declined" if is_no else "Promise accepted"
     run_room_action(state, room, "take", said, as_json, lambda response: f"{verdict}. {_format_item(response)}")
 
 
 @click.command("offer")
 @click.argument("room")
 @click.argument("text")
-@click.option("--price", help="In words: '320 EUR each, mounted'.")
-@click.option("--until", metavar="DAY", help="Until when it holds, such as 2027-01-31.")
-@click.option("--goods", multiple=True, metavar="SKU", help="An article of yours that belongs to it. Repeatable.")
+@click.option("--price", help="Price as free text: '320 EUR each, mounted'.")
+@click.option("--until", metavar="DAY", help="Last valid day, such as 2027-01-31.")
+@click.option("--goods", multiple=True, metavar="SKU", help="One of your products included in the offer. Repeatable.")
 @json_option
 @with_examples("coopnode room offer energy '25 panels, mounted' --price '8000 EUR' --until 2027-01-31")
 @pass_state
@@ -254,9 +263,9 @@ def make_offer(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -
 @click.command("reading", context_settings={"ignore_unknown_options": True})  # allows negative values such as -18
 @click.argument("room")
 @click.argument("value")
-@click.option("--measure", metavar="NAME", help="Which measure; needed where there are several.")
-@click.option("--on", metavar="DAY", help="When it was measured; without it today.")
-@click.option("--text", help="More about it.")
+@click.option("--measure", metavar="NAME", help="Name of the measure. Required if there are several.")
+@click.option("--on", metavar="DAY", help="Date of the reading. Default: today.")
+@click.option("--text", help="Note.")
 @json_option
 @with_examples("coopnode room reading energy 4100 --on 2027-02-28")
 @pass_state
@@ -279,11 +288,11 @@ def _format_reading(response: Json) -> str:
 @click.command("issue")
 @click.argument("room")
 @click.argument("text", required=False)
-@click.option("--key", help="Change this one: its key, or how its text begins.")
-@click.option("--who", help="Who looks after it: a name in the room.")
-@click.option("--due", metavar="DAY", help="Until when, such as 2027-03-20.")
-@click.option("--answer", help="What has helped. With it the issue is solved.")
-@click.option("--state", type=click.Choice(("open", "solved")), help="How it stands.")
+@click.option("--key", help="Edit the issue with this key or text prefix.")
+@click.option("--who", help="Assignee: the name of a participant.")
+@click.option("--due", metavar="DAY", help="Due date, such as 2027-03-20.")
+@click.option("--answer", help="Resolution. Marks the issue as solved.")
+@click.option("--state", type=click.Choice(("open", "solved")), help="Status.")
 @json_option
 @with_examples(
     "coopnode room issue energy 'One panel is dark' --who 'Heat Works'",
@@ -298,11 +307,11 @@ def save_issue(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -
 @click.command("renewal")
 @click.argument("room")
 @click.argument("title", required=False)
-@click.option("--key", help="Change this one: its key, or how its title begins.")
-@click.option("--ends", metavar="DAY", help="Its last day, such as 2028-03-31.")
-@click.option("--days", type=click.IntRange(0, 366), help="So long before it the buyer is asked; without it 30.")
-@click.option("--who", help="With whom it is: a name in the room.")
-@click.option("--text", help="More about it.")
+@click.option("--key", help="Edit the renewal with this key or title prefix.")
+@click.option("--ends", metavar="DAY", help="Expiry date, such as 2028-03-31.")
+@click.option("--days", type=click.IntRange(0, 366), help="Days before expiry to remind the buyer. Default: 30.")
+@click.option("--who", help="The other party: the name of a participant.")
+@click.option("--text", help="Description.")
 @json_option
 @with_examples("coopnode room renewal energy 'Care of the panels' --ends 2028-03-31 --who 'Solar Hill'")
 @pass_state
@@ -318,8 +327,8 @@ def save_renewal(state: CliContext, /, room: str, *, as_json: bool, **said: Any)
 @click.argument("room")
 @click.argument("key", metavar="RENEWAL")
 @click.argument("answer", type=click.Choice(("renew", "next", "end")))
-@click.option("--until", metavar="DAY", help="With renew: its new last day.")
-@click.option("--why", help="The others read it.")
+@click.option("--until", metavar="DAY", help="New expiry date, with renew.")
+@click.option("--why", help="Reason shown to the other participants.")
 @json_option
 @with_examples("coopnode room renew energy care renew --until 2029-03-31", "coopnode room renew energy care end")
 @pass_state
@@ -334,9 +343,9 @@ def decide_renewal(state: CliContext, /, room: str, *, as_json: bool, **said: An
 @click.command("hours")
 @click.argument("room")
 @click.argument("hours")
-@click.option("--who", help="Who has helped: a name in the room; without it you.")
-@click.option("--on", metavar="DAY", help="When; without it today.")
-@click.option("--text", help="What for.")
+@click.option("--who", help="The participant who helped. Default: you.")
+@click.option("--on", metavar="DAY", help="Date. Default: today.")
+@click.option("--text", help="Description of the work.")
 @json_option
 @with_examples("coopnode room hours energy 1.5 --text 'Read the meter with them'")
 @pass_state
@@ -371,9 +380,7 @@ def close_room(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -
 
     The plan cannot be changed afterwards.
     """
-    run_room_action(
-        state, room, "close", said, as_json, lambda response: f"Closed: {response['title']}. Thank you all."
-    )
+    run_room_action(state, room, "close", said, as_json, lambda response: f"Closed: {response['title']}.")
 
 
 @click.command("next")
@@ -384,7 +391,7 @@ def close_room(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -
 @pass_state
 def start_next_goal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
     """Start the next goal, TITLE, in a closed ROOM."""
-    run_room_action(state, room, "next", said, as_json, lambda response: f"It goes on: {response['title']}")
+    run_room_action(state, room, "next", said, as_json, lambda response: f"Next goal started: {response['title']}")
 
 
 COMMANDS = (

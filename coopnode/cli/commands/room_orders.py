@@ -14,7 +14,7 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 @click.command("order")
 @click.argument("room")
 @click.argument("order")
-@click.option("--task", default="", help="What it is for: the beginning of a task's title, or its key.")
+@click.option("--task", default="", help="Key or title prefix of the related task.")
 @json_option
 @with_examples("coopnode room order energy 2027-00017 --task 'Mount the panels'")
 @pass_state
@@ -61,7 +61,7 @@ def print_needs(state: CliContext, room: str, *, as_json: bool) -> None:
     default="markdown",
     show_default=True,
     type=click.Choice(["markdown", "json"]),
-    help="For people, or for programs.",
+    help="Output format.",
 )
 @with_examples("coopnode room export energy energy.md", "coopnode room export energy --format json")
 @pass_state
@@ -75,11 +75,11 @@ def export_room(state: CliContext, room: str, file: str, form: str) -> None:
     else:
         text = response["text"] if form == "markdown" else json.dumps(response, indent=2, ensure_ascii=False)
         Path(file).write_text(text, "utf-8")
-        output.print_note(f"The room is written to {file}.")
+        output.print_note(f"Exported the room to {file}.")
 
 
 @click.command("dates")
-@click.option("--renew", is_flag=True, help="Make a new address; the old one leads nowhere any more.")
+@click.option("--renew", is_flag=True, help="Generate a new URL and invalidate the old one.")
 @json_option
 @with_examples("coopnode room dates", "coopnode room dates --renew")
 @pass_state

@@ -16,9 +16,9 @@ MIN_KEY_LENGTH = 4
 DEFAULT_MAX_MESSAGES = 20
 """Number of recent messages printed by default."""
 PENDING_MESSAGES = {
-    "sign": "goal and measures, for your yes or no (`coopnode room agree`)",
-    "promise": "a promise, for your word that you deliver it (`coopnode room take`)",
-    "renewal": "something that runs out, for your word on what becomes of it (`coopnode room renew`)",
+    "sign": "approve or decline the goal and measures (`coopnode room agree`)",
+    "promise": "confirm a promise (`coopnode room take`)",
+    "renewal": "decide on a renewal (`coopnode room renew`)",
 }
 # For each list in the room response: the item's label and its title field.
 _ITEM_KINDS = {
@@ -31,9 +31,9 @@ _ITEM_KINDS = {
     "renewals": ("Renewal", "title"),
     "hours": ("Hours", "text"),
 }
-_RESULT_LABELS = {"reached": "reached", "partly": "reached in part", "not_reached": "not reached"}
-_RENEWAL_LABELS = {"next": "the next goal", "end": "it ends"}
-_PROMISE_LABELS = {"yes": "taken on", "no": "not taken on", None: "not answered"}
+_RESULT_LABELS = {"reached": "reached", "partly": "partly reached", "not_reached": "not reached"}
+_RENEWAL_LABELS = {"next": "next goal", "end": "expires"}
+_PROMISE_LABELS = {"yes": "accepted", "no": "declined", None: "pending"}
 
 
 def get_unique_prefix_length(keys: Iterable[str]) -> int:
@@ -53,7 +53,7 @@ def format_day(at_ms: int | None) -> str:
     try:
         return datetime.fromtimestamp(at_ms / 1_000, UTC).strftime("%Y-%m-%d")
     except (OverflowError, ValueError, OSError):
-        return "far away"
+        return "out of range"
 
 
 def format_progress(measure: Json) -> str:
@@ -91,12 +91,12 @@ class RoomPrinter:
                     ]
                     title = " ".join(str(item[field] or "").split())
                     return ", ".join([f"{label} {self.shorten_key(key)}: {title}".rstrip(": "), *filter(None, details)])
-        return "It is off the page, and stays in the history."
+        return "The item was removed and remains in the history."
 
     def format_participants(self) -> str:
         """List the current participants."""
         return (
-            f"In {self._room['title']} now: "
+            f"Participants in {self._room['title']}: "
             f"{_join_names(participant['name'] for participant in self._room['people'] if participant['is_in'])}."
         )
 
@@ -116,31 +116,31 @@ class RoomPrinter:
 
     def _print_header(self) -> None:
         room = self._room
-        output.print_line(f"{room['title']} (room {room['room'][:8]}), begun on {format_day(room['begun_ms'])}")
+        output.print_line(f"{room['title']} (room {room['room'][:8]}), opened on {format_day(room['begun_ms'])}")
         if room["closing"]:
             output.print_line(
                 f"Closed on {format_day(room['closing']['at_ms'])}: {self._format_closing(room['closing'])}"
             )
         if not room["is_in"]:
-            output.print_line("You are not in this room any more. What you see is how it was then.")
+            output.print_line("You are no longer in this room. It is shown as it was when you left.")
         else:
             for kind in room["waits_for"]:
-                output.print_line(f"Waits for you: {PENDING_MESSAGES.get(kind, kind)}.")
+                output.print_line(f"Action needed: {PENDING_MESSAGES.get(kind, kind)}.")
             if room["due_ms"] and not room["closing"]:
-                output.print_line(f"Your next date: {format_day(room['due_ms'])}.")
+                output.print_line(f"Next due date: {format_day(room['due_ms'])}.")
         if room["not_reached"]:
-            output.print_line(f"Not reached so far: {', '.join(room['not_reached'])}. Your node goes on trying.")
+            output.print_line(f"Not yet delivered to: {', '.join(room['not_reached'])}. Your node keeps retrying.")
 
     def _format_closing(self, closing: Json) -> str:
         return f"{_RESULT_LABELS.get(closing['result'], closing['result'])}. {closing['why']}"
 
     def _print_goal(self) -> None:
         for item in self._room["before"]:
-            output.print_line(f"Before: {item['title']}, {self._format_closing(item)}")
+            output.print_line(f"Previous goal: {item['title']}, {self._format_closing(item)}")
         terms = self._room["terms"]
         _print_heading("Goal")
         if terms is None:
-            output.print_line("Nothing is agreed on yet.")
+            output.print_line("No goal has been agreed yet.")
             return
         _print_terms(terms)
         output.print_line(f"Signed by {', '.join(item['who'] for item in terms['signed'])}.")
@@ -167,7 +167,7 @@ class RoomPrinter:
                 f"{format_day(proposal['at_ms'])}"
             )
             if proposal["why"]:
-                _print_text("Why", proposal["why"])
+                _print_text("Reason", proposal["why"])
             _print_terms(proposal)
             rows = [
                 (entry["name"], entry["unit"], entry["from"], entry["to"], format_day(entry["by_ms"]), entry["how"])
@@ -197,7 +197,7 @@ class RoomPrinter:
             likely_values = [
                 {row["name"]: "?" if row["trouble"] else row["likely"] for row in item["rows"]} for item in scenarios
             ]
-            output.print_line("Side by side, the likely values:")
+            output.print_line("Comparison of likely values:")
             rows = [(name, *(item.get(name) for item in likely_values)) for name in names]
             output.print_table(("", *(f">{item['name']}" for item in scenarios)), rows)
 
@@ -215,7 +215,7 @@ class RoomPrinter:
         ]
         _print_section("Plan", ("key", "task", "who", "until", "state"), tasks)
         for item in room["tasks"]:
-            for label, lines in (("needs", item["needs"]), ("shown by", "\n".join(item["evidence"]))):
+            for label, lines in (("needs", item["needs"]), ("evidence", "\n".join(item["evidence"]))):
                 if lines:
                     _print_text(f"{self.shorten_key(item['key'])} {label}", lines)
         promises = [
@@ -228,7 +228,7 @@ class RoomPrinter:
             )
             for item in room["promises"]
         ]
-        _print_section("Promises", ("key", "promise", "delivered by", "until", "answer"), promises)
+        _print_section("Promises", ("key", "promise", "responsible", "until", "answer"), promises)
         offers = [
             (
                 self.shorten_key(item["key"]),
@@ -272,7 +272,7 @@ class RoomPrinter:
             )
             for item in room["issues"]
         ]
-        _print_section("Issues", ("key", "what is wrong", "who", "until", "state", "answer"), issues)
+        _print_section("Issues", ("key", "issue", "who", "until", "state", "answer"), issues)
         renewals = [
             (
                 self.shorten_key(item["key"]),
@@ -283,7 +283,7 @@ class RoomPrinter:
             )
             for item in room["renewals"]
         ]
-        _print_section("What runs out", ("key", "what", "who", "until", "then"), renewals)
+        _print_section("Renewals", ("key", "what", "who", "until", "then"), renewals)
         hours = [
             (
                 self.shorten_key(item["key"]),
@@ -294,12 +294,12 @@ class RoomPrinter:
             )
             for item in room["hours"]
         ]
-        _print_section("Hours of help", ("key", "day", "who", ">hours", "what for"), hours)
+        _print_section("Hours of help", ("key", "day", "who", ">hours", "description"), hours)
 
     def _print_messages(self, limit: int) -> None:
         messages = self._room["talk"]
         if messages and limit:
-            _print_heading("Talk" if len(messages) <= limit else f"Talk, the last {limit} of {len(messages)}")
+            _print_heading("Messages" if len(messages) <= limit else f"Messages (last {limit} of {len(messages)})")
             for message in messages[-limit:]:
                 about = f" (about {self.shorten_key(message['about'])})" if message["about"] else ""
                 _print_text(f"{output.format_time(message['at_ms'])[:16]} {message['who']}{about}", message["text"])
@@ -310,27 +310,27 @@ class RoomPrinter:
                 f"{participant['name']}{' (you)' if participant['is_me'] else ''}",
                 participant["role"],
                 f"guest of {participant['member_name']}" if participant["is_guest"] else participant["member"][:12],
-                "" if participant["is_in"] else f"is gone{': ' if participant['why'] else ''}{participant['why']}",
+                "" if participant["is_in"] else f"left{': ' if participant['why'] else ''}{participant['why']}",
             )
             for participant in self._room["people"]
         ]
-        _print_section("People", ("name", "role", "id", ""), rows)
+        _print_section("Participants", ("name", "role", "id", ""), rows)
 
     def _print_conflicts(self) -> None:
         """Print conflicting edits and rejected entries."""
         if any(item["beside"] for name in _ITEM_KINDS for item in self._room[name]):
-            _print_heading("Written at the same time")
+            _print_heading("Conflicting edits")
         for name, (_, field) in _ITEM_KINDS.items():
             for item in self._room[name]:
                 for edit in item["beside"]:
                     location = f"{self.shorten_key(item['key'])} ({' '.join(str(item[field] or '').split())[:40]})"
                     value = format_day(edit["value"]) if edit["field"].endswith("_ms") else edit["value"]
                     description = f"{edit['who']} wrote '{value}' for '{_get_field_label(edit['field'])}'"
-                    output.print_line(f"{location}: {description}. If that is right, write it again.")
+                    output.print_line(f"{location}: {description}. To use that value, enter it again.")
         if self._room["refused"]:
-            _print_heading("Did not count")
+            _print_heading("Rejected entries")
         for item in self._room["refused"]:
-            output.print_line(f"What {item['who']} wrote on {format_day(item['at_ms'])}: {item['why']}.")
+            output.print_line(f"Entry by {item['who']} on {format_day(item['at_ms'])}: {item['why']}.")
 
 
 # Helpers

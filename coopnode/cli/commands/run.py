@@ -27,12 +27,10 @@ STOP_TIMEOUT_S = 60.0
 
 
 @click.command()
-@click.option("--host", help="Address on which to listen, instead of that of the settings.")
-@click.option(
-    "--port", type=click.IntRange(0, 65535), help="Port, instead of that of the settings; 0 takes a free one."
-)
-@click.option("--with-stdin", is_flag=True, help="Stop when standard input ends: for programs that start a node.")
-@click.option("--verbose", is_flag=True, help="Log everything, whatever 'log_level' says.")
+@click.option("--host", help="Listen address. Overrides the setting.")
+@click.option("--port", type=click.IntRange(0, 65535), help="Listen port; 0 picks a free one. Overrides the setting.")
+@click.option("--with-stdin", is_flag=True, help="Stop when standard input closes. For use by parent processes.")
+@click.option("--verbose", is_flag=True, help="Log at debug level. Overrides 'log_level'.")
 @with_examples("coopnode run --port 8420")
 @pass_state
 def run(state: CliContext, host: str | None, port: int | None, *, with_stdin: bool, verbose: bool) -> None:
@@ -48,7 +46,7 @@ def run(state: CliContext, host: str | None, port: int | None, *, with_stdin: bo
     logging.configure_logging(config.log_format, "debug" if verbose else config.log_level)
     client = connect(state.data_dir, lambda: get_key_passphrase(state.data_dir))
     if not isinstance(client, LocalRpcClient):
-        raise NodeError(f"The node in {state.data_dir.path} is running already. `coopnode status` shows how it stands.")
+        raise NodeError(f"The node in {state.data_dir.path} is already running. See `coopnode status`.")
     context = client.context
     context.config = replace(
         context.config, host=host or context.config.host, port=context.config.port if port is None else port
@@ -60,7 +58,7 @@ def run(state: CliContext, host: str | None, port: int | None, *, with_stdin: bo
     finally:
         client.close()
     if handover is not None:
-        output.print_note("The node starts again.")
+        output.print_note("Restarting the node.")
         handover.exec_restart()
     output.print_note("The node has stopped.")
 
@@ -123,7 +121,7 @@ def restart(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json({"restarted": True, "url": url})
     else:
-        output.print_line(f"The node runs again: {url}")
+        output.print_line(f"The node has restarted: {url}")
 
 
 def _wait_for_restart(data_dir: DataDirectory, pid: int, previous_mtime_ns: int) -> str:
@@ -138,11 +136,11 @@ def _wait_for_restart(data_dir: DataDirectory, pid: int, previous_mtime_ns: int)
             ):
                 return client.runtime_info.url
         except ProcessLookupError:
-            raise NodeError("The node has stopped and did not start again. Its log says why.") from None
+            raise NodeError("The node stopped and did not restart. See its log for details.") from None
         except FileNotFoundError:
             pass  # still restarting
         time.sleep(0.05)
-    raise NodeError("The node takes long to start again. `coopnode status` shows whether it runs.")
+    raise NodeError("The restart is taking longer than expected. Check `coopnode status`.")
 
 
 def wait_until_unlocked(data_dir: DataDirectory) -> None:

@@ -12,8 +12,12 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 
 @click.command()
 @click.argument("words", nargs=-1)
-@click.option("--limit", default=20, show_default=True, type=click.IntRange(1, 1_000), help="How many to show.")
-@click.option("--offset", default=0, show_default=True, type=click.IntRange(0, 10_000), help="How many to pass over.")
+@click.option(
+    "--limit", default=20, show_default=True, type=click.IntRange(1, 1_000), help="Maximum number of results."
+)
+@click.option(
+    "--offset", default=0, show_default=True, type=click.IntRange(0, 10_000), help="Number of results to skip."
+)
 @json_option
 @with_examples("coopnode search rye bread", "coopnode search --limit 5 4006381333931")
 @pass_state
@@ -46,12 +50,10 @@ def format_listing_row(listing: dict[str, Any]) -> tuple[str, str, str, str, str
 
 def _format_range(response: dict[str, Any]) -> str:
     last = response["offset"] + len(response["listings"])
-    return (
-        f", shown are {response['offset'] + 1} to {last}" if 0 < len(response["listings"]) < response["total"] else ""
-    )
+    return f", showing {response['offset'] + 1} to {last}" if 0 < len(response["listings"]) < response["total"] else ""
 
 
 def _format_coverage(coverage: dict[str, Any]) -> str:
     if coverage["complete"] >= coverage["members"] or coverage["replica"] != "full":
         return ""
-    return f" Only {coverage['complete']} of {coverage['members']} members' catalogues are complete here."
+    return f" Only {coverage['complete']} of {coverage['members']} members' catalogs are fully synced."

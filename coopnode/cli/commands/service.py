@@ -70,12 +70,12 @@ class SystemdUnit:
 
 def _parse_unit_name(_context: click.Context, _option: click.Parameter, name: str) -> SystemdUnit:
     if not _NAME_PATTERN.fullmatch(name):
-        raise InvalidInputError("A service is named by 1 to 60 letters, digits, '-' and '_'.")
+        raise InvalidInputError("A service name must consist of 1 to 60 letters, digits, '-' or '_'.")
     return SystemdUnit(name, os.geteuid() == 0)
 
 
 name_option = click.option(
-    "--name", "place", default="coopnode", callback=_parse_unit_name, help="Name of the service; `coopnode` without it."
+    "--name", "place", default="coopnode", callback=_parse_unit_name, help="Service name. Default: coopnode."
 )
 
 
@@ -91,13 +91,13 @@ def service() -> None:
 
 @service.command()
 @name_option
-@click.option("--as", "account", help="As root: under which account it runs; `coopnode` without it, made if missing.")
+@click.option("--as", "account", help="As root: the account to run under. Default: coopnode, created if missing.")
 @click.option(
     "--passphrase-file",
     type=click.Path(path_type=Path, dir_okay=False, exists=True, resolve_path=True),
-    help="File that has the passphrase of sealed keys in its only line.",
+    help="File containing the passphrase for encrypted keys.",
 )
-@click.option("--print", "only_print", is_flag=True, help="Print the unit, and change nothing.")
+@click.option("--print", "only_print", is_flag=True, help="Print the unit without installing it.")
 @with_examples(
     "coopnode service install --print", "coopnode service install --passphrase-file /etc/coopnode/passphrase"
 )
@@ -107,7 +107,7 @@ def install(
 ) -> None:
     """Install the service and start it now and at boot."""
     if account is not None and not place.is_system:
-        raise InvalidInputError("Only root can choose an account. Leave --as out: the node then runs as you.")
+        raise InvalidInputError("Only root can use --as. Without it, the node runs as you.")
     account = (account or DEFAULT_ACCOUNT) if place.is_system else None
     data_dir = _resolve_data_dir(state, place, account)
     definition = ServiceDefinition(
@@ -132,10 +132,10 @@ def install(
         output.print_line(f"  {shlex.join(place.build_command('start', place.name))}")
         return
     _run_command(place.build_command("restart", place.name))
-    output.print_line("The node is running, and starts with the machine.")
-    output.print_line(f"Its log: {_format_log_command(place)}")
+    output.print_line("The node is running and will start at boot.")
+    output.print_line(f"Log: {_format_log_command(place)}")
     if account is not None:
-        output.print_line(f"Its commands: {format_command_as_account(account, data_dir, 'status')}")
+        output.print_line(f"To run commands: {format_command_as_account(account, data_dir, 'status')}")
 
 
 @service.command()
@@ -150,7 +150,7 @@ def remove(place: SystemdUnit) -> None:
     place.path.unlink()
     if SYSTEMD_RUNTIME_DIR.is_dir():
         _run_command(place.build_command("daemon-reload"))
-    output.print_line(f"Removed {place.path}. The data folder is as it was.")
+    output.print_line(f"Removed {place.path}. The data directory is unchanged.")
 
 
 @service.command("show")
@@ -165,10 +165,10 @@ def show_service(place: SystemdUnit, *, as_json: bool) -> None:
         output.print_json({"name": place.name, "unit": str(place.path), "state": state})
         return
     if not installed:
-        output.print_line(f"There is no service '{place.name}'. `coopnode service install` makes it.")
+        output.print_line(f"There is no service '{place.name}'. Create it with `coopnode service install`.")
         return
     output.print_line(f"{place.path}: {state}")
-    output.print_line(f"Its log: {_format_log_command(place)}")
+    output.print_line(f"Log: {_format_log_command(place)}")
     output.print_line("")
     output.print_line(place.path.read_text("utf-8").rstrip())
 
@@ -211,20 +211,19 @@ def _check_installable(unit: SystemdUnit, data_dir: DataDirectory, definition: S
     if not SYSTEMD_RUNTIME_DIR.is_dir() or shutil.which("systemctl") is None:
         line = f"@reboot {shlex.join([*definition.program, '--home', str(definition.home), 'run'])}"
         raise NodeError(
-            "This machine is not run by systemd, so nothing was changed. Let what starts its programs start the node, "
-            f"for example with this line in `crontab -e`: {line}"
+            "This machine does not use systemd, so nothing was changed. Start the node with your init system, "
+            f"or add this line with `crontab -e`: {line}"
         )
     unit.is_installed()
     if data_dir.exists() and definition.passphrase_file is None and keystore.is_encrypted(data_dir.keys):
-        raise NodeError("The keys are sealed, and nobody will be there to type: name a file with --passphrase-file.")
+        raise NodeError("The keys are encrypted and a service cannot prompt for the passphrase. Use --passphrase-file.")
     if SocketRpcClient.find(data_dir) is not None and unit.get_state() != "active":
-        raise NodeError("The node is running already, but not as this service. First: `coopnode stop`.")
+        raise NodeError("The node is already running outside this service. Stop it first: `coopnode stop`.")
     private_dir = _find_private_parent(Path(definition.program[0])) if definition.account == DEFAULT_ACCOUNT else None
     if private_dir is not None:
         raise NodeError(
-            f"Only its owner may enter {private_dir}, where coopnode is installed, so the account "
-            f"'{DEFAULT_ACCOUNT}' cannot run "
-            "it. Install it for everybody, for example in /opt/coopnode (docs/operating.md), or choose --as."
+            f"coopnode is installed in {private_dir}, which the account '{DEFAULT_ACCOUNT}' cannot access. "
+            "Install it system-wide, for example in /opt/coopnode, or use --as."
         )
 
 
@@ -238,7 +237,7 @@ def _get_passwd_entry(account: str) -> pwd.struct_passwd:
     try:
         return pwd.getpwnam(account)
     except KeyError as error:
-        raise NodeError(f"This machine has no account '{account}'.") from error
+        raise NodeError(f"The account '{account}' does not exist.") from error
 
 
 def _prepare_account(account: str, data_dir: DataDirectory) -> None:
@@ -250,7 +249,7 @@ def _prepare_account(account: str, data_dir: DataDirectory) -> None:
             raise
         options = ["--system", "--user-group", "--no-create-home", "--home-dir", str(data_dir.path)]
         _run_command(["useradd", *options, "--shell", "/usr/sbin/nologin", account])
-        output.print_line(f"Made the account '{account}'. Nobody can log in with it.")
+        output.print_line(f"Created the account '{account}' with login disabled.")
         entry = _get_passwd_entry(account)
     if not data_dir.path.exists():
         data_dir.create()
@@ -258,8 +257,8 @@ def _prepare_account(account: str, data_dir: DataDirectory) -> None:
     owner = data_dir.path.stat().st_uid
     if owner != entry.pw_uid:
         raise NodeError(
-            f"{data_dir.path} does not belong to '{account}'. Give it to that account with "
-            f"`chown -R {account}: {shlex.quote(str(data_dir.path))}`, or name its owner with --as."
+            f"{data_dir.path} is not owned by '{account}'. Run `chown -R {account}: "
+            f"{shlex.quote(str(data_dir.path))}`, or pass its owner with --as."
         )
 
 
@@ -268,7 +267,9 @@ def _enable_linger() -> None:
     try:
         _run_command(["loginctl", "enable-linger"])
     except NodeError:
-        output.print_note("It runs only while you are logged in. To change that: sudo loginctl enable-linger $USER")
+        output.print_note(
+            "The service only runs while you are logged in. To change that: sudo loginctl enable-linger $USER"
+        )
 
 
 def _format_log_command(unit: SystemdUnit) -> str:
@@ -280,7 +281,7 @@ def _run_command(args: list[str]) -> None:
     try:
         result = subprocess.run(args, capture_output=True, text=True, check=False)  # noqa: S603 - (arguments are not user input)
     except OSError as error:
-        raise NodeError(f"`{shlex.join(args)}` cannot be run: {error.strerror}.") from error
+        raise NodeError(f"Cannot run `{shlex.join(args)}`: {error.strerror}.") from error
     if result.returncode:
         output = " ".join(result.stderr.split()) or f"exit code {result.returncode}"
         raise NodeError(f"`{shlex.join(args)}` failed: {output}")

@@ -21,13 +21,13 @@ def shipping() -> None:
 
 @shipping.command("set")
 @click.argument("name")
-@click.option("--fee", required=True, help="What sending one order costs the buyer, such as 5.90; 0 for nothing.")
-@click.option("--free-from", help="An order of so much is sent free of charge.")
-@click.option("--minimum", help="Smaller orders are not sent.")
-@click.option("--currency", help="Currency of all three; without it that of the settings.")
-@click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Only so many kilometres around you.")
-@click.option("--country", "countries", multiple=True, help="Two letters (ISO 3166-1); may be repeated.")
-@click.option("--days", help="From order to arrival: 2, or 1-3.")
+@click.option("--fee", required=True, help="Shipping rate per order, such as 5.90; 0 for free shipping.")
+@click.option("--free-from", help="Order value from which shipping is free.")
+@click.option("--minimum", help="Minimum order value.")
+@click.option("--currency", help="Currency of these amounts. Default: the configured currency.")
+@click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
+@click.option("--country", "countries", multiple=True, help="Two-letter country code (ISO 3166-1). Repeatable.")
+@click.option("--days", help="Delivery time in days, such as 2 or 1-3.")
 @json_option
 @with_examples(
     "coopnode delivery set 'cargo bike' --fee 3 --minimum 15 --within 8 --days 0-1",
@@ -65,7 +65,7 @@ def set_shipping_method(
     if days is not None:
         fields["days"] = _parse_days(days)
     response = state.call("delivery.set", way=name, said=fields)
-    output.print_published(response, f"Buyers see the terms of '{name}'.", as_json=as_json)
+    output.print_published(response, f"Saved shipping method '{name}'.", as_json=as_json)
 
 
 @shipping.command("list")
@@ -80,10 +80,10 @@ def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
         return
     if response["ways"]:
         output.print_table(
-            ("way", ">fee", ">free from", ">smallest order", "where to", "days"), map(_format_row, response["ways"])
+            ("way", ">fee", ">free from", ">minimum order", "destinations", "days"), map(_format_row, response["ways"])
         )
     else:
-        output.print_line("You send nothing so far: `coopnode delivery set` says on what terms you do.")
+        output.print_line("No shipping methods yet. Add one with `coopnode delivery set`.")
     output.print_publishing_status(response)
 
 
@@ -95,13 +95,13 @@ def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
 def remove_shipping_method(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a shipping method."""
     response = state.call("delivery.remove", way=name)
-    output.print_published(response, f"'{name}' is gone.", as_json=as_json)
+    output.print_published(response, f"Removed '{name}'.", as_json=as_json)
 
 
 def _format_row(method: dict[str, Any]) -> tuple[str, ...]:
     area = ", ".join(method["countries"])
     if method["within_m"] is not None:
-        area = f"{method['within_m'] / METERS_PER_KM:g} km around {area}".rstrip()
+        area = f"within {method['within_m'] / METERS_PER_KM:g} km {area}".rstrip()
     days = "" if method["days"] is None else "-".join(map(str, dict.fromkeys(method["days"])))
     return method["name"], method["fee"], method["free_from"] or "", method["minimum"] or "", area, days
 
@@ -109,5 +109,5 @@ def _format_row(method: dict[str, Any]) -> tuple[str, ...]:
 def _parse_days(text: str) -> list[int]:
     min_days, _, max_days = text.partition("-")
     if not (min_days.isdigit() and (max_days or min_days).isdigit()):
-        raise InvalidInputError(f"'{text}' is no number of days: write 2, or 1-3.")
+        raise InvalidInputError(f"'{text}' is not a valid number of days: use 2 or 1-3.")
     return [int(min_days), int(max_days or min_days)]

@@ -47,7 +47,7 @@ def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"'{name}' is gone.")
+        output.print_line(f"Removed '{name}'.")
 
 
 @shopping_list.command("show")
@@ -67,13 +67,13 @@ def show_lists(state: CliContext, name: str | None, *, as_json: bool) -> None:
             ("list", "changed"), [(item["name"], output.format_time(item["changed_ms"])) for item in response["lists"]]
         )
     else:
-        output.print_line("You keep no list. `coopnode list add NAME FILE` keeps one.")
+        output.print_line("No saved lists. Add one with `coopnode list add NAME FILE`.")
 
 
 @shopping_list.command("choose")
 @click.argument("line")
-@click.option("--only", multiple=True, type=int, help="Number of a product: always this. Several: any of them.")
-@click.option("--never", multiple=True, type=int, help="Number of a product that you do not want; may be repeated.")
+@click.option("--only", multiple=True, type=int, help="Accept only this product number. Repeatable.")
+@click.option("--never", multiple=True, type=int, help="Exclude this product number. Repeatable.")
 @json_option
 @with_examples("coopnode list choose flour --only 8040000000056", "coopnode list choose flour")
 @pass_state
@@ -89,13 +89,15 @@ def set_preference(
         output.print_json(response)
     else:
         output.print_line(
-            f"Remembered for '{response['words']}'." if only or never else f"For '{response['words']}' whatever fits."
+            f"Saved the preference for '{response['words']}'."
+            if only or never
+            else f"Cleared the preference for '{response['words']}'."
         )
 
 
 @shopping_list.command("match")
 @click.argument("file")
-@click.option("--near", default="", help="Where you are: 52.5163,13.3777.")
+@click.option("--near", default="", help="Your coordinates: 52.5163,13.3777.")
 @json_option
 @with_examples("coopnode list match shopping.txt", "coopnode list match saturday --near 47.05,8.30")
 @pass_state
@@ -109,7 +111,7 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
         output.print_json(response)
         return
     output.print_table(
-        ("you need", "there is", "buy", ">cost", "seller", "product"), map(_format_match_row, response["lines"])
+        ("item", "best match", "buy", ">cost", "seller", "product"), map(_format_match_row, response["lines"])
     )
     output.print_line(f"{response['found']} of {output.pluralize(len(response['lines']), 'thing')} found.")
     if response["note"]:
@@ -122,22 +124,24 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
     "--from",
     "near",
     default="",
-    help="Where it begins: 52.5163,13.3777, or a town of members; without it at the first shop.",
+    help="Start: coordinates such as 52.5163,13.3777, or a town with members. Default: the first shop.",
 )
-@click.option("--to", "end", default="", help="Where it ends; without it where it begins.")
-@click.option("--leave", default="", help="When: 2027-03-14T09:30; without it when the shops are open.")
-@click.option("--by", type=click.Choice(["car", "bike", "foot"]), default="car", show_default=True, help="How you go.")
-@click.option("--mode", type=click.Choice(MODES), default="best", show_default=True, help="What you want most.")
-@click.option("--stops", type=click.IntRange(1, 50), help="At most so many stops.")
-@click.option("--km", type=click.IntRange(1, 10_000), help="At most so many kilometres.")
-@click.option("--minutes", type=click.IntRange(1, 1_440), help="At most so long.")
-@click.option("--budget", help="At most so much money for goods and delivery.")
-@click.option("--criterion", "criteria", multiple=True, help="Only sellers that meet this voted criterion.")
+@click.option("--to", "end", default="", help="Destination. Default: the start.")
+@click.option("--leave", default="", help="Departure time: 2027-03-14T09:30. Default: when the shops are open.")
+@click.option(
+    "--by", type=click.Choice(["car", "bike", "foot"]), default="car", show_default=True, help="Mode of travel."
+)
+@click.option("--mode", type=click.Choice(MODES), default="best", show_default=True, help="What to optimize for.")
+@click.option("--stops", type=click.IntRange(1, 50), help="Maximum number of stops.")
+@click.option("--km", type=click.IntRange(1, 10_000), help="Maximum distance in kilometers.")
+@click.option("--minutes", type=click.IntRange(1, 1_440), help="Maximum duration in minutes.")
+@click.option("--budget", help="Maximum cost, including shipping.")
+@click.option("--criterion", "criteria", multiple=True, help="Only sellers that meet this criterion.")
 @click.option(
     *("--prove", "prove_s"),
     type=click.IntRange(1, 3_600),
     metavar="SECONDS",
-    help="Think for so long, and say whether a better plan is possible.",
+    help="Search this long, then report whether a better plan could exist.",
 )
 @json_option
 @with_examples(
@@ -161,11 +165,13 @@ def plan_route(
     best_plan, *_others = response["plans"]
     print_plan(best_plan)
     if best_plan["missing"]:
-        output.print_note("Your own goods are left out.")
+        output.print_note("Your own products are excluded.")
     if optimality := best_plan["assurance"]:
         output.print_line(optimality["text"])
         if optimality["known"] == "no_solver":
-            output.print_note("OR-Tools can prove it: `pip install 'coopnode[planner]'`, then start the node again.")
+            output.print_note(
+                "To prove optimality, install OR-Tools with `pip install 'coopnode[planner]'` and restart the node."
+            )
     output.print_line()
     output.print_table(
         ("by", ">money", ">km", ">minutes", ">stops", ">missing"), map(_format_plan_row, response["plans"])
@@ -181,7 +187,7 @@ def print_plan(route: dict[str, Any]) -> None:
         _print_items(stop["things"])
     for shipment in route["parcels"]:
         output.print_line(
-            f"{shipment['member_name']} sends by {shipment['way'] or 'delivery'}, {shipment['fee']['text']}"
+            f"{shipment['member_name']} ships by {shipment['way'] or 'delivery'}, {shipment['fee']['text']}"
         )
         _print_items(shipment["things"])
     for item in route["missing"]:
@@ -208,7 +214,7 @@ def _format_plan_row(route: dict[str, Any]) -> tuple[str, ...]:
 def _format_match_row(line: dict[str, Any]) -> tuple[str, ...]:
     product = min((item for item in line["things"] if item["will_do"]), key=_get_cost_sort_key, default=None)
     if product is None:
-        return line["raw"], "nobody has it", "", "", "", ""
+        return line["raw"], "not available", "", "", "", ""
     offer = product["offers"][0]
     more = f" and {product['sellers'] - 1} more" if product["sellers"] > 1 else ""
     cost = "" if offer["cost"] is None else offer["cost"]["text"]
@@ -225,14 +231,14 @@ def _load_list_arguments(state: CliContext, file: str) -> dict[str, Any]:
     if file != "-" and not Path(file).exists():
         saved = next((item for item in state.call("list.show")["lists"] if item["name"] == file), None)
         if saved is None:
-            raise InvalidInputError(f"There is no file '{file}', and you keep no list of this name.")
+            raise InvalidInputError(f"No file or saved list is named '{file}'.")
         return {"text": state.call("list.show", name=file)["text"]}
     return {"text": _read_list_file(file)}
 
 
 def _read_list_file(file: str) -> str:
     if Path(file).is_dir():
-        raise InvalidInputError(f"{file} is a folder: name the file in it.")
+        raise InvalidInputError(f"{file} is a directory, not a file.")
     data = sys.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
     from coopnode.shopping.models import decode_text_file
 
@@ -247,7 +253,7 @@ def _parse_budget(state: CliContext, text: str) -> int:
     try:
         price_minor = parse_price(text, config.load_config(state.data_dir.config).currency)
         if not price_minor:
-            raise ParseError("for nothing there is nothing to buy: leave --budget out, or say how much you have")
+            raise ParseError("the budget must be greater than zero: enter an amount or omit --budget")
         return price_minor
     except ParseError as error:
         raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error

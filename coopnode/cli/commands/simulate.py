@@ -14,30 +14,30 @@ from coopnode.cli.context import json_option, with_examples
 
 
 @click.command()
-@click.option("--scenario", default="random", show_default=True, metavar="NAME", help="What is played; see --list.")
+@click.option("--scenario", default="random", show_default=True, metavar="NAME", help="Scenario to run; see --list.")
 @click.option("--list", "as_list", is_flag=True, help="List the scenarios and exit.")
-@click.option("--nodes", type=int, metavar="NUMBER", help="How many nodes.")
-@click.option("--seed", type=int, metavar="NUMBER", help="Where chance begins: equal seed, equal run.")
-@click.option("--items", type=int, metavar="NUMBER", help="How many words are published and measured.")
-@click.option("--warm", type=int, metavar="NUMBER", help="How many words are published before these.")
-@click.option("--interval-ms", type=int, metavar="NUMBER", help="Milliseconds from one word to the next, on average.")
-@click.option("--streams", type=int, metavar="NUMBER", help="How many members publish at all, at most.")
+@click.option("--nodes", type=int, metavar="NUMBER", help="Number of nodes.")
+@click.option("--seed", type=int, metavar="NUMBER", help="Random seed. The same seed gives the same run.")
+@click.option("--items", type=int, metavar="NUMBER", help="Number of items published and measured.")
+@click.option("--warm", type=int, metavar="NUMBER", help="Number of warm-up items published first.")
+@click.option("--interval-ms", type=int, metavar="NUMBER", help="Mean interval between items, in milliseconds.")
+@click.option("--streams", type=int, metavar="NUMBER", help="Maximum number of publishing members.")
 @click.option("--latency-ms", type=float, metavar="NUMBER", help="One-way delay between two regions.")
-@click.option("--loss", type=float, metavar="SHARE", help="Share of packets that are lost.")
-@click.option("--bandwidth-mbit", type=float, metavar="NUMBER", help="Upstream of a node; 0 for no limit.")
-@click.option("--commit-ms", type=float, metavar="NUMBER", help="How long a durable commit takes.")
-@click.option("--skew-ms", type=int, metavar="NUMBER", help="By how much clocks are wrong, at most.")
-@click.option("--share", type=float, metavar="SHARE", help="Share of the nodes that crash, lie, or cannot be called.")
-@click.option("--minutes", type=float, metavar="NUMBER", help="How long trouble or measuring lasts.")
-@click.option("--weeks", type=int, metavar="NUMBER", help="How many weeks a co-op lives.")
-@click.option("--held", type=int, metavar="NUMBER", help="Heads that both sides hold before they meet again.")
-@click.option("--heads-per-day", type=float, metavar="NUMBER", help="New heads of each member a day.")
-@click.option("--members", type=int, metavar="NUMBER", help="For how many members the cost is asked.")
-@click.option("--kinds", metavar="NAMES", help="Which liars there are, with commas between.")
+@click.option("--loss", type=float, metavar="SHARE", help="Packet loss rate.")
+@click.option("--bandwidth-mbit", type=float, metavar="NUMBER", help="Upstream bandwidth per node; 0 for unlimited.")
+@click.option("--commit-ms", type=float, metavar="NUMBER", help="Duration of a durable commit.")
+@click.option("--skew-ms", type=int, metavar="NUMBER", help="Maximum clock skew.")
 @click.option(
-    "--no-lazy", is_flag=True, help="Neither tell names nor fetch what was named; shows what that is good for."
+    "--share", type=float, metavar="SHARE", help="Fraction of nodes that crash, misbehave or are unreachable."
 )
-@click.option("--chart", type=click.Path(path_type=Path, dir_okay=False), metavar="FILE", help="Draw an SVG chart.")
+@click.option("--minutes", type=float, metavar="NUMBER", help="Duration of the fault or measurement period.")
+@click.option("--weeks", type=int, metavar="NUMBER", help="Simulated lifetime of the co-op, in weeks.")
+@click.option("--held", type=int, metavar="NUMBER", help="Number of heads that both sides share before reconnecting.")
+@click.option("--heads-per-day", type=float, metavar="NUMBER", help="New heads per member per day.")
+@click.option("--members", type=int, metavar="NUMBER", help="Number of members to estimate the cost for.")
+@click.option("--kinds", metavar="NAMES", help="Comma-separated kinds of Byzantine nodes.")
+@click.option("--no-lazy", is_flag=True, help="Disable lazy push (announce and fetch), to measure its benefit.")
+@click.option("--chart", type=click.Path(path_type=Path, dir_okay=False), metavar="FILE", help="Write an SVG chart.")
 @json_option
 @with_examples(
     "coopnode simulate --scenario random --nodes 1000 --seed 7",
@@ -54,7 +54,7 @@ def simulate(scenario: str, chart: Path | None, *, as_list: bool, no_lazy: bool,
 
     if as_list:
         output.print_table(
-            ("scenario", "what is played"),
+            ("scenario", "description"),
             [(name, definition.description) for name, definition in runner.SCENARIOS.items()],
         )
         return
@@ -82,7 +82,7 @@ def simulate(scenario: str, chart: Path | None, *, as_list: bool, no_lazy: bool,
             output.print_line(paragraph)
     if result["verdict"]:
         for failure in result["verdict"]:
-            output.print_note(f"Not as it must be: {failure}")
+            output.print_note(f"Check failed: {failure}")
         raise click.exceptions.Exit(1)
 
 

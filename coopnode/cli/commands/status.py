@@ -15,7 +15,7 @@ MEMBERSHIP_LABELS = {None: "not admitted yet", "left": "left", "expelled": "expe
 
 
 @click.command()
-@click.option("--watch", "is_live", is_flag=True, help="Show the running node live, until Ctrl-C.")
+@click.option("--watch", "is_live", is_flag=True, help="Show a live view of the running node until Ctrl-C.")
 @json_option
 @with_examples("coopnode status", "coopnode status --json", "coopnode status --watch")
 @pass_state
@@ -23,7 +23,7 @@ def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
     """Show the status of this node."""
     with state.open_client() as client:
         if is_live and not client.is_running:
-            raise NodeError("The node does not run. Start it with `coopnode run`.")
+            raise NodeError("The node is not running. Start it with `coopnode run`.")
         if is_live:
             status_watch.watch_status(client, as_json=as_json)
             return
@@ -34,7 +34,7 @@ def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
     output.print_alerts(response["alarms"])
     run_status = f"running at {response['url']}" if response["runs"] else "not running"
     output.print_line(f"{response['name']} ({response['member']}), {run_status}")
-    output.print_line(f"Folder: {response['folder']}")
+    output.print_line(f"Data directory: {response['folder']}")
     if response["coop"] is not None:
         output.print_line(f"Co-op: {response['coop']}, {MEMBERSHIP_LABELS.get(response['standing'], 'member')}")
     own_head = response["own_head"]
@@ -47,7 +47,7 @@ def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
     for text in response["vitals"]["reasons"] if response["runs"] else ():
         output.print_line(text)
     if response["runs"]:
-        output.print_line(f"Linked to {output.pluralize(response['peers'], 'peer')}.")
+        output.print_line(f"Connected to {output.pluralize(response['peers'], 'peer')}.")
     output.print_sync_status(response)
     output.print_faults(response)
     if response["refused"]:
@@ -59,7 +59,7 @@ def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
     output.print_publishing_status(response)
     if response["votes_waiting"]:
         output.print_line(
-            f"Waiting for your ballot: {output.pluralize(response['votes_waiting'], 'vote')}, see `coopnode vote list`."
+            f"Awaiting your ballot: {output.pluralize(response['votes_waiting'], 'vote')}; see `coopnode vote list`."
         )
     output.print_members(response["members"])
 
@@ -67,16 +67,14 @@ def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
 def _print_replica(replica: dict[str, Any]) -> None:
     """Print the replica mode and what it stores."""
     if replica["kind"] == "light":
-        output.print_line(
-            "Keeps: heads only (replica = light), no other member's catalogue; buyers' questions are passed on."
-        )
+        output.print_line("Replica: light (heads only, no other catalogs); buyers' requests are forwarded.")
     elif replica["kind"] == "scoped":
         filters = [f"{key} {', '.join(replica[key])}" for key in ("members", "regions", "collections") if replica[key]]
         if replica["max_records"]:
-            filters.append(f"no catalogue of more than {output.pluralize(replica['max_records'], 'record')}")
-        output.print_line(f"Keeps: a part (replica = scoped): {'; '.join(filters) or 'everything'}.")
+            filters.append(f"catalogs of up to {output.pluralize(replica['max_records'], 'record')}")
+        output.print_line(f"Replica: scoped: {'; '.join(filters) or 'everything'}.")
         output.print_line(
-            f"Of {output.pluralize(replica['others'], 'other member')} {replica['whole']} are here whole, "
+            f"{replica['whole']} of {output.pluralize(replica['others'], 'other member')} fully replicated, "
             f"{replica['records']:,} of {output.pluralize(replica['signed_records'], 'record')}."
         )
     for problem in replica["problems"]:
@@ -96,8 +94,8 @@ def peers(state: CliContext, *, as_json: bool) -> None:
     columns = ("peer", "member", "keeps", "url", "since", ">in", ">out")
     output.print_table(columns, [_format_peer_row(entry) for entry in response["peers"]])
     output.print_line(
-        f"Linked to {output.pluralize(len(response['peers']), 'peer')}; known are "
-        f"{output.pluralize(len(response['addresses']), 'address', 'addresses')}."
+        f"Connected to {output.pluralize(len(response['peers']), 'peer')}; "
+        f"{output.pluralize(len(response['addresses']), 'address', 'addresses')} known."
     )
     for entry in (*response["throttled"], *response["dropped"]):
         output.print_line(entry["text"])
@@ -118,7 +116,7 @@ def takeover(state: CliContext, *, as_json: bool) -> None:
 
     Stop the other node that uses these keys first, or both will halt again.
     """
-    _print_publish_result(state.call("takeover"), "This node speaks for the member again.", as_json=as_json)
+    _print_publish_result(state.call("takeover"), "This node is publishing for the member again.", as_json=as_json)
 
 
 @click.command()
@@ -132,7 +130,8 @@ def notify(state: CliContext, *, as_json: bool) -> None:
         output.print_json({"ways": channels})
     elif not channels:
         output.print_line(
-            "You are told nowhere: set 'webhook_url', or 'email' and 'smtp_server', and start the node again."
+            "No notification channel is configured. Set 'webhook_url', or 'email' and 'smtp_server', and "
+            "restart the node."
         )
     for channel in () if as_json else channels:
         label = {"posted": "webhook", "mailed": "e-mail"}[channel["way"]]
@@ -142,7 +141,7 @@ def notify(state: CliContext, *, as_json: bool) -> None:
 
 
 @click.command()
-@click.option("--anyway", is_flag=True, required=True, help="Say that you mean it.")
+@click.option("--anyway", is_flag=True, required=True, help="Confirm the override.")
 @json_option
 @with_examples("coopnode publish --anyway")
 @pass_state
@@ -152,9 +151,7 @@ def publish(state: CliContext, *, anyway: bool, as_json: bool) -> None:
     After a restore, other nodes may hold a newer version of your catalog. This node cannot detect that until enough of
     them respond.
     """
-    _print_publish_result(
-        state.call("publish.override"), "Published without waiting for more answers.", as_json=as_json
-    )
+    _print_publish_result(state.call("publish.override"), "Published without waiting for more peers.", as_json=as_json)
 
 
 def _print_publish_result(response: dict[str, Any], message: str, *, as_json: bool) -> None:

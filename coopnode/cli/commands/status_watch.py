@@ -36,34 +36,32 @@ def build_status_rows(response: dict[str, Any], previous: dict[str, Any] | None,
 
     warnings = [*metrics["reasons"], *(alert["text"] for alert in response["alarms"]), *response["notes"]]
     index = (
-        "searches are up to date"
+        "search index up to date"
         if not metrics["index_age_s"]
-        else f"searches are {_format_age(metrics['index_age_s'])} behind"
+        else f"search index {_format_age(metrics['index_age_s'])} behind"
     )
-    outbox = "all have arrived"
+    outbox = "all delivered"
     if metrics["letters_waiting"]:
-        outbox = (
-            f"{metrics['letters_waiting']:,} on their way, the oldest for {_format_age(metrics['oldest_letter_s'])}"
-        )
+        outbox = f"{metrics['letters_waiting']:,} pending, the oldest for {_format_age(metrics['oldest_letter_s'])}"
     missing = (
-        f", {output.pluralize(metrics['missing_records'], 'record')} on their way" if metrics["missing_records"] else ""
+        f", {output.pluralize(metrics['missing_records'], 'record')} syncing" if metrics["missing_records"] else ""
     )
-    votes = f", {metrics['votes_waiting']} of them without your ballot" if metrics["votes_waiting"] else ""
+    votes = f", {metrics['votes_waiting']} awaiting your ballot" if metrics["votes_waiting"] else ""
     return [
         ("Node", f"{response['name']}, {response['url']}"),
         ("State", "ready" if metrics["is_ready"] else "NOT READY"),
-        *(("Look at", text) for text in warnings),
-        ("Requests", f"{get_rate('requests'):.1f} a second, {metrics['failures']:,} failed since the start"),
-        ("Links", f"{metrics['links']} of {output.pluralize(max(0, metrics['members'] - 1), 'other member')}"),
+        *(("Warning", text) for text in warnings),
+        ("Requests", f"{get_rate('requests'):.1f} per second, {metrics['failures']:,} failed since startup"),
+        ("Peers", f"{metrics['links']} of {output.pluralize(max(0, metrics['members'] - 1), 'other member')}"),
         (
             "Traffic",
             f"{output.format_size(int(get_rate('received_bytes')))}/s in, "
             f"{output.format_size(int(get_rate('sent_bytes')))}/s out",
         ),
         ("Listings", f"{metrics['listings']:,}{missing}; {index}"),
-        ("Orders", f"{metrics['orders_waiting']:,} waiting for you"),
-        ("Letters", outbox),
-        ("Votes", f"{metrics['votes_open']} open{votes}; minute book at page {metrics['page']}"),
+        ("Orders", f"{metrics['orders_waiting']:,} need your action"),
+        ("Outbox", outbox),
+        ("Votes", f"{metrics['votes_open']} open{votes}; latest block {metrics['page']}"),
         (
             "Disk",
             f"{output.format_size(metrics['free_bytes'])} free, database "
@@ -71,8 +69,8 @@ def build_status_rows(response: dict[str, Any], previous: dict[str, Any] | None,
         ),
         (
             "Memory",
-            f"{output.format_size(metrics['memory_bytes'])}; answers late by "
-            f"{metrics['longest_delay_s'] * 1000:.0f} ms at worst",
+            f"{output.format_size(metrics['memory_bytes'])}; maximum response delay "
+            f"{metrics['longest_delay_s'] * 1000:.0f} ms",
         ),
     ]
 
@@ -98,7 +96,7 @@ def _open_display(*, as_json: bool) -> Iterator[Callable[[dict[str, Any], Status
             def draw(_: dict[str, Any], status_rows: StatusRows) -> None:
                 grid = Table.grid(padding=(0, 2))
                 for label, value in status_rows:
-                    style = "bold red" if label == "Look at" or value == "NOT READY" else ""
+                    style = "bold red" if label == "Warning" or value == "NOT READY" else ""
                     grid.add_row(Text(label, style="bold"), Text(output.sanitize_text(value), style=style))
                 live.update(grid, refresh=True)
 

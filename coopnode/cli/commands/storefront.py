@@ -11,9 +11,9 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
 HIDDEN_REASONS = {
-    "unlicensed": "its owner does not allow it",
-    "gone": "it is not offered any more",
-    "elsewhere": "not kept here",
+    "unlicensed": "not licensed by the seller",
+    "gone": "no longer offered",
+    "elsewhere": "not replicated on this node",
 }
 
 
@@ -28,9 +28,9 @@ def storefront() -> None:
 
 @storefront.command("open")
 @click.argument("name")
-@click.option("--text", help="What stands at its top.")
-@click.option("--colour", help="Its own colour, such as '#12654a'; '' for none.")
-@click.option("--front", "key", default="", help="The end of the address of one that you have, to change it.")
+@click.option("--text", help="Introduction shown at the top.")
+@click.option("--colour", help="Theme color, such as '#12654a'; '' for none.")
+@click.option("--front", "key", default="", help="URL slug of an existing storefront to update.")
 @json_option
 @with_examples("coopnode shop open 'Corner' --text 'Everything for bakers' --colour '#8a5a10'")
 @pass_state
@@ -42,7 +42,7 @@ def open_storefront(
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"'{name}' is open, on your node at /shop/{response['key']}.")
+        output.print_line(f"'{name}' is available on your node at /shop/{response['key']}.")
         output.print_publishing_status(response)
 
 
@@ -58,7 +58,7 @@ def list_storefronts(state: CliContext, *, as_json: bool) -> None:
     elif response["storefronts"]:
         output.print_table(("storefront", "name"), [(entry["key"], entry["name"]) for entry in response["storefronts"]])
     else:
-        output.print_line("You have no storefront yet: `coopnode shop open NAME` opens one.")
+        output.print_line("No storefronts yet. Create one with `coopnode shop open NAME`.")
 
 
 @storefront.command("show")
@@ -82,10 +82,10 @@ def show_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
             (entry["title"], entry["member_name"], "", HIDDEN_REASONS[entry["why"]]) for entry in section["missing"]
         ]
         if rows or hidden:
-            output.print_table(("article", "sold by", ">price", "you get"), rows + hidden)
+            output.print_table(("article", "sold by", ">price", "commission"), rows + hidden)
         output.print_line()
     if not response["sections"]:
-        output.print_line(f"Nothing is arranged in it: `coopnode shop section {front} NAME` begins.")
+        output.print_line(f"No sections yet. Add one with `coopnode shop section {front} NAME`.")
 
 
 @storefront.command("close")
@@ -104,11 +104,13 @@ def close_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
 @storefront.command("section")
 @click.argument("front")
 @click.argument("name")
-@click.option("--text", help="Your own words: how to choose, what to do with it.")
-@click.option("--position", type=click.IntRange(0, 1_000_000), help="Its place in the row; without one it comes last.")
-@click.option("--together/--apart", default=None, help="Whether the goods belong together and are bought at once.")
-@click.option("--with", "goes_with", nargs=2, metavar="MEMBER SKU", help="It stands beside this article: goes with it.")
-@click.option("--instead-of", nargs=2, metavar="MEMBER SKU", help="The same, for goods that can replace the article.")
+@click.option("--text", help="Description of the section.")
+@click.option("--position", type=click.IntRange(0, 1_000_000), help="Sort position. Default: last.")
+@click.option("--together/--apart", default=None, help="Whether the items form a bundle that is bought together.")
+@click.option(
+    "--with", "goes_with", nargs=2, metavar="MEMBER SKU", help="Show the section as accessories for this product."
+)
+@click.option("--instead-of", nargs=2, metavar="MEMBER SKU", help="Show the section as alternatives to this product.")
 @json_option
 @with_examples("coopnode shop section corner 'For your first loaf' --text 'All that one needs' --together")
 @pass_state
@@ -128,7 +130,9 @@ def set_section(
         {"of": list(instead_of), "goes": "instead"} if instead_of else {"of": list(goes_with)} if goes_with else {}
     )
     _print_result(
-        state.call("section.set", front=front, name=name, **said, **relation), f"'{name}' is there.", as_json=as_json
+        state.call("section.set", front=front, name=name, **said, **relation),
+        f"Saved section '{name}'.",
+        as_json=as_json,
     )
 
 
@@ -140,7 +144,7 @@ def set_section(
 @pass_state
 def remove_section(state: CliContext, front: str, section: str, *, as_json: bool) -> None:
     """Remove SECTION from the storefront FRONT."""
-    _print_result(state.call("section.remove", front=front, section=section), f"'{section}' is gone.", as_json=as_json)
+    _print_result(state.call("section.remove", front=front, section=section), f"Removed '{section}'.", as_json=as_json)
 
 
 @storefront.command("put")
@@ -148,8 +152,8 @@ def remove_section(state: CliContext, front: str, section: str, *, as_json: bool
 @click.argument("section")
 @click.argument("member")
 @click.argument("sku")
-@click.option("--text", default="", help="Your own words about it.")
-@click.option("--packs", type=click.IntRange(1, 100_000), default=1, show_default=True, help="So many at once.")
+@click.option("--text", default="", help="Your own description of the product.")
+@click.option("--packs", type=click.IntRange(1, 100_000), default=1, show_default=True, help="Suggested quantity.")
 @json_option
 @with_examples("coopnode shop put corner 'For your first loaf' 'The Mill' w1 --text 'Stone ground'")
 @pass_state
@@ -159,7 +163,7 @@ def add_item(state: CliContext, /, front: str, section: str, *, as_json: bool, *
     Other members' products require a license.
     """
     response = state.call("section.put", front=front, section=section, **article)
-    _print_result(response, f"'{article['sku']}' stands in '{section}'.", as_json=as_json)
+    _print_result(response, f"Added '{article['sku']}' to '{section}'.", as_json=as_json)
 
 
 @storefront.command("take")
@@ -173,7 +177,7 @@ def add_item(state: CliContext, /, front: str, section: str, *, as_json: bool, *
 def remove_item(state: CliContext, front: str, section: str, member: str, sku: str, *, as_json: bool) -> None:
     """Remove the product SKU of MEMBER from a section."""
     response = state.call("section.take", front=front, section=section, member=member, sku=sku)
-    _print_result(response, f"'{sku}' is out of '{section}'.", as_json=as_json)
+    _print_result(response, f"Removed '{sku}' from '{section}'.", as_json=as_json)
 
 
 # Licenses
@@ -181,27 +185,27 @@ def remove_item(state: CliContext, front: str, section: str, member: str, sku: s
 
 @storefront.command("ask")
 @click.argument("member")
-@click.option("--front", default="", help="In which storefront its goods will stand; without it the first.")
-@click.option("--text", default="", help="A word to it.")
+@click.option("--front", default="", help="The storefront that will show the products. Default: the first.")
+@click.option("--text", default="", help="Message to the seller.")
 @json_option
 @with_examples("coopnode shop ask 'Bolts and More' --text 'Your lamps, for my readers'")
 @pass_state
 def request_license(state: CliContext, member: str, front: str, text: str, *, as_json: bool) -> None:
     """Request a license to show MEMBER's products."""
     response = state.call("licence.ask", member=member, front=front, text=text)
-    message = f"{response['member_name']} is asked. `coopnode shop licences` shows what it says."
+    message = f"Request sent to {response['member_name']}. Check its status with `coopnode shop licences`."
     _print_result(response, message, as_json=as_json)
 
 
 @storefront.command("allow")
 @click.argument("members", nargs=-1)
-@click.option("--commission", default="0", show_default=True, help="What a storefront gets of the price, in percent.")
-@click.option("--category", help="Only for articles in this category, such as 'Food > Bread'.")
-@click.option("--tag", help="Only for articles with this tag.")
-@click.option("--sku", "skus", multiple=True, help="Only for this article; can be given several times.")
-@click.option("--country", "countries", multiple=True, help="Only for members in this country, such as CH.")
-@click.option("--for", "duration", metavar="TIME", help="How long it holds, such as 1y; without it, until you end it.")
-@click.option("--name", default="", help="What you call it; the same name again replaces it.")
+@click.option("--commission", default="0", show_default=True, help="Commission as a percentage of the price.")
+@click.option("--category", help="Limit to this category, such as 'Food > Bread'.")
+@click.option("--tag", help="Limit to products with this tag.")
+@click.option("--sku", "skus", multiple=True, help="Limit to this product. Repeatable.")
+@click.option("--country", "countries", multiple=True, help="Limit to members in this country, such as CH.")
+@click.option("--for", "duration", metavar="TIME", help="Duration, such as 1y. Default: until revoked.")
+@click.option("--name", default="", help="Name of the license. Reusing a name replaces that license.")
 @json_option
 @with_examples("coopnode shop allow --commission 8 --category 'Food > Bread'", "coopnode shop allow 'Corner Shop'")
 @pass_state
@@ -230,7 +234,7 @@ def grant_license(
     if duration:
         fields["until_ms"] = int(time.time() * 1_000) + governance_parsing.parse_duration(duration)
     response = state.call("licence.grant", name=name, members=list(members), said=fields)
-    _print_result(response, f"The licence '{response['name']}' holds. All nodes know it at once.", as_json=as_json)
+    _print_result(response, f"Granted the license '{response['name']}'.", as_json=as_json)
 
 
 @storefront.command("forbid")
@@ -243,7 +247,7 @@ def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
 
     Commission is still due on existing quotes.
     """
-    _print_result(state.call("licence.revoke", name=name), f"The licence '{name}' has ended.", as_json=as_json)
+    _print_result(state.call("licence.revoke", name=name), f"Revoked the license '{name}'.", as_json=as_json)
 
 
 @storefront.command("refuse")
@@ -254,7 +258,7 @@ def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
 @pass_state
 def decline_license_request(state: CliContext, member: str, why: str, *, as_json: bool) -> None:
     """Decline MEMBER's license request with the reason WHY."""
-    _print_result(state.call("licence.refuse", member=member, why=why), "Your answer is on its way.", as_json=as_json)
+    _print_result(state.call("licence.refuse", member=member, why=why), "Your response was sent.", as_json=as_json)
 
 
 @storefront.command("licences")
@@ -268,13 +272,13 @@ def list_licenses(state: CliContext, *, as_json: bool) -> None:
         output.print_json(response)
         return
     if response["licences"]:
-        output.print_table(("licence", "for", ">it gets", "only"), map(_format_license_row, response["licences"]))
+        output.print_table(("licence", "for", ">commission", "only"), map(_format_license_row, response["licences"]))
     else:
-        output.print_line("Nobody may show your goods but you: `coopnode shop allow` lets others.")
+        output.print_line("No licenses granted. Grant one with `coopnode shop allow`.")
     for entry in response["wishes"]:
-        output.print_line(f"{entry['member_name']} asks for a licence. {entry['text']}")
+        output.print_line(f"{entry['member_name']} requests a license. {entry['text']}")
     for entry in response["own_wishes"]:
-        status = {"refused": f"has said no: {entry['answer']}", "open": "has not answered yet"}.get(entry["state"], "")
+        status = {"refused": f"declined: {entry['answer']}", "open": "has not responded yet"}.get(entry["state"], "")
         output.print_line(f"{entry['member_name']} {'lets you show its goods' if entry['licences'] else status}")
 
 
@@ -291,25 +295,25 @@ def show_commissions(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    columns = ("month", "member", ">orders", ">on its way", ">due", ">on the bill", ">paid", ">open")
-    for name, title in (("earned", "Your storefronts get:"), ("owed", "You owe to others' storefronts:")):
+    columns = ("month", "member", ">orders", ">pending", ">due", ">on statement", ">paid", ">open")
+    for name, title in (("earned", "Commission earned:"), ("owed", "Commission owed:")):
         if response[name]:
             output.print_line(title)
             output.print_table(columns, map(_format_commission_row, response[name]))
     if not response["earned"] and not response["owed"]:
-        output.print_line("No storefront has brought anything yet.")
+        output.print_line("No commissions yet.")
 
 
 @storefront.command("paid")
 @click.argument("member")
-@click.option("--owed", is_flag=True, help="You have paid it to MEMBER's storefront, and not the other way.")
+@click.option("--owed", is_flag=True, help="Record a payment from you to MEMBER instead.")
 @json_option
 @with_examples("coopnode shop paid 'The Mill'")
 @pass_state
 def mark_commission_paid(state: CliContext, member: str, *, owed: bool, as_json: bool) -> None:
     """Record that MEMBER has paid all commission due."""
     _print_result(
-        state.call("storefront.paid", member=member, owed=owed), "Noted. Nothing is open now.", as_json=as_json
+        state.call("storefront.paid", member=member, owed=owed), "Recorded. Nothing is outstanding.", as_json=as_json
     )
 
 

@@ -25,7 +25,7 @@ POLL_INTERVAL_S = 0.25
     default=600,
     show_default=True,
     metavar="SECONDS",
-    help="How long to wait at most.",
+    help="Maximum time to wait.",
 )
 @json_option
 @with_examples("coopnode sync", "coopnode sync --wait 30 --json")
@@ -78,29 +78,29 @@ def _describe_failure(status: dict[str, Any], wait_s: float) -> str:
     """Explain why the node is not in sync."""
     if not status["asked"]:
         return (
-            "No other member's node is linked, so nobody can be asked what was missed. "
-            "`coopnode peers` shows who is linked, and which addresses are known."
+            "No peers are connected, so there is nothing to sync with. Run `coopnode peers` to see "
+            "connections and known addresses."
         )
     if status["heard_out"] and not status["fetching"]:
         if not status["answered"]:
-            return "No linked node has told what it knows. Its owner, or the log of this node, may know more."
+            return "No connected peer responded. Check this node's log or contact the peers' operators."
         names = ", ".join(status["lacking"][:5]) + (", ..." if len(status["lacking"]) > 5 else "")
-        return f"No linked node gives what is known of these members' catalogues: {names}. Try again later."
+        return f"No connected peer can provide the catalogs of these members: {names}. Try again later."
     missing = status["totals"]["missing"]
     detail = (
         f"{output.pluralize(missing, 'record')} of {output.pluralize(len(status['fetching']), 'catalogue')} are missing"
     )
     if not status["fetching"]:
         detail = (
-            f"{status['asked'] - status['answered'] - status['failed']} of {status['asked']} nodes have not answered"
+            f"{status['asked'] - status['answered'] - status['failed']} of {status['asked']} nodes have not responded"
         )
-    return f"Not everything was here after {wait_s:g} s: {detail}. The node goes on by itself."
+    return f"Sync did not finish within {wait_s:g} s: {detail}. It continues in the background."
 
 
 def _describe_success(status: dict[str, Any], other_members: int) -> str:
     if not other_members:
-        return "This member is alone in its co-op: there is nobody to be in step with."
+        return "The co-op has no other members to sync with."
     detail = "nothing was missing"
     if status["records_in"]:
         detail = f"{output.pluralize(status['records_in'], 'record')} fetched, {output.format_size(status['bytes_in'])}"
-    return f"In step with {output.pluralize(status['answered'], 'node')}: {detail}."
+    return f"In sync with {output.pluralize(status['answered'], 'node')}: {detail}."

@@ -40,7 +40,7 @@ def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
         for testimonial in response["references"]
     ]
     if rows:
-        columns = ("key", "goal", "result", ">help", "says", "since", *(() if member else ("read by",)))
+        columns = ("key", "goal", "result", ">help", "says", "since", *(() if member else ("visible to",)))
         output.print_table(columns, rows)
     output.print_line(f"{output.pluralize(len(rows), 'reference')} for {response['name']}.")
 
@@ -55,7 +55,7 @@ def publish_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     response = state.call("reference.publish", key=key)
     output.print_published(
         response,
-        f"Everybody can read now what {response['reference']['buyer_name']} says: "
+        f"Published the testimonial from {response['reference']['buyer_name']}: "
         f"{_format_summary(response['reference'])}",
         as_json=as_json,
     )
@@ -72,14 +72,14 @@ def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     You can publish it again as long as you have its room.
     """
     response = state.call("reference.hide", key=key)
-    output.print_published(response, f"Nobody reads {response['key']} on your page any more.", as_json=as_json)
+    output.print_published(response, f"Testimonial {response['key']} is now hidden.", as_json=as_json)
 
 
 @click.command("vouch")
 @click.argument("room")
 @click.argument("who")
-@click.option("--text", default="", help="What you want to say about the help, for everybody.")
-@click.option("--hours", default="", help="Hours of help that you confirm; without it those that the room says.")
+@click.option("--text", default="", help="Public text of the testimonial.")
+@click.option("--hours", default="", help="Hours of help to confirm. Default: the hours logged in the room.")
 @json_option
 @with_examples("coopnode room vouch Energy 'Valley Solar' --text 'Quick, clean, and it works'")
 @pass_state
@@ -89,7 +89,7 @@ def give_testimonial(state: CliContext, room: str, who: str, text: str, hours: s
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"{response['who']} can show to everybody: {_format_summary(response['reference'])}")
+        output.print_line(f"{response['who']} can now publish: {_format_summary(response['reference'])}")
 
 
 def add_room_commands(room: click.Group) -> None:

@@ -40,7 +40,7 @@ class VerifiedClaim:
 
 @click.command()
 @click.argument("source", metavar="URL|FILE")
-@click.option("--coop", metavar="ID", help="The co-op id, 64 hex digits: from an invitation or a receipt.")
+@click.option("--coop", metavar="ID", help="The co-op ID (64 hex digits), from an invitation or a receipt.")
 @json_option
 @with_examples(
     "coopnode verify https://shop.example/listing/b6e3f0a1…/H-003 --coop 9f0c2a41…",
@@ -61,7 +61,7 @@ def verify(context: click.Context, source: str, coop: str | None, *, as_json: bo
     from coopnode.protocol.limits import MAX_MESSAGE_BYTES
     from coopnode.protocol.orders import order_proof
 
-    coop_id = None if coop is None else _parse_hex(coop, 32, "A co-op id")
+    coop_id = None if coop is None else _parse_hex(coop, 32, "A co-op ID")
     path = _get_proof_path(source) if "://" in source else None
     data = Path(source).read_bytes() if path is None else _fetch_proof(source, path)
     value = decode(data, MAX_MESSAGE_BYTES)
@@ -80,7 +80,7 @@ def verify(context: click.Context, source: str, coop: str | None, *, as_json: bo
             claim for key in state_proof.entries if (claim := _describe_state_entry(state_proof, key)) is not None
         ]
     if path is not None and not any(_matches_request(path, claim.fields) for claim in claims):
-        raise NodeError("The node has answered with a proof of something else.")
+        raise NodeError("The node returned a proof for something other than what was requested.")
     _print_claims(state_proof, claims, is_coop_given=coop is not None, as_json=as_json)
     if not all(claim.is_positive for claim in claims):
         context.exit(1)
@@ -102,17 +102,15 @@ def _print_claims(
     for claim in claims:
         output.print_line(claim.text)
     output.print_line(
-        f"So says page {state_proof.slot:,} of {state_proof.name}, signed {_format_ago(state_proof.time_ms)}; "
-        "the proof is right."
+        f"Proof verified against block {state_proof.slot:,} of {state_proof.name}, signed "
+        f"{_format_ago(state_proof.time_ms)}."
     )
     if not is_coop_given:
         output.print_line(
-            "But is it the right co-op? Compare its id with one that you have from elsewhere: "
+            "To confirm that this is the right co-op, compare its ID with one from a trusted source: "
             f"{state_proof.coop_id.hex()}"
         )
-    output.print_note(
-        "Nothing can prove that there is no later word: ask another member's node if this one may be behind."
-    )
+    output.print_note("A proof cannot rule out newer data. If this node may be out of date, ask another member's node.")
 
 
 # Describing proofs
@@ -138,9 +136,7 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
     )
     fields = {"what": "listing", "name": f"{member_id}/{offer_proof.sku}", "said_ms": offer_proof.head.signed_at_ms}
     if not listing:
-        return VerifiedClaim(
-            f"{name} does not sell '{offer_proof.sku}', or not any more.", False, {**fields, "listing": None}
-        )
+        return VerifiedClaim(f"{name} does not currently sell '{offer_proof.sku}'.", False, {**fields, "listing": None})
     price = "no price"
     if "price_minor" in listing:
         price = format_minor(listing["price_minor"], listing["currency"])
@@ -169,9 +165,9 @@ def _describe_order(order_proof: OrderProof) -> VerifiedClaim:
     text = (
         f"Order {order.number or order_proof.thread_id.hex()[:12]} of {label} from member {seller[:12]}: {order.status}"
     )
-    signers = "the seller, who wrote for the guest" if seller == buyer else "both"
+    signers = "the seller on behalf of the guest" if seller == buyer else "both"
     text += (
-        f"; {items}; {total}. Signed by {signers}, the last word {_format_ago(order.history[-1].message.sent_at_ms)}."
+        f"; {items}; {total}. Signed by {signers}, last updated {_format_ago(order.history[-1].message.sent_at_ms)}."
     )
     fields = {
         "what": "order",
@@ -190,9 +186,7 @@ def _describe_testimonial(testimonial: SignedTestimonial, state_proof: VerifiedS
     buyer, subject = get_party_member_id(testimonial.buyer), testimonial.subject_id.hex()
     entry, is_guest = state_proof.get_member(buyer), testimonial.buyer[-1] != 0
     label = f"{'A guest of member' if is_guest else 'Member'} {buyer.hex()[:12]}"
-    text = (
-        f"{label} says of member {subject[:12]}: '{testimonial.goal}' was {testimonial.result.value.replace('_', ' ')}"
-    )
+    text = f"{label} about member {subject[:12]}: '{testimonial.goal}' was {testimonial.result.value.replace('_', ' ')}"
     for name, unit, baseline, target, reached in testimonial.metrics:
         result = f"{target} agreed" if reached is None else reached
         text += f"; {name} {'' if baseline is None else f'{baseline} -> '}{result} {unit}".rstrip()
@@ -252,9 +246,9 @@ def _describe_policy_value(state_proof: VerifiedState, name: str) -> VerifiedCla
 
     parameter, fields = state_proof.get_policy_entry(name), {"what": "policy", "name": name}
     if parameter is None and name not in PARAMETERS:
-        return VerifiedClaim(f"The co-op has set nothing called '{name}'.", False, {**fields, "value": None})
+        return VerifiedClaim(f"The co-op has no policy parameter '{name}'.", False, {**fields, "value": None})
     value = PARAMETERS[name].default if parameter is None else parameter.value
-    since = ", as it came." if parameter is None else f", since {output.format_time(parameter.since_ms)}."
+    since = " (default)." if parameter is None else f", since {output.format_time(parameter.since_ms)}."
     text = f"{governance_labels.get_parameter_label(name)}: {governance_labels.format_policy_value(name, value)}{since}"
     since_ms = None if parameter is None else parameter.since_ms
     return VerifiedClaim(f"{text[:1].upper()}{text[1:]}", True, {**fields, "value": value, "since_ms": since_ms})
@@ -264,9 +258,9 @@ def _describe_outcome(state_proof: VerifiedState, key: bytes, poll: str) -> Veri
     """Describe the result of a poll."""
     line, fields = state_proof.get_entry(key), {"what": "outcome", "name": poll}
     if line is None:
-        return VerifiedClaim(f"No vote {poll[:12]} has ended.", False, {**fields, "fate": None})
+        return VerifiedClaim(f"Vote {poll[:12]} does not exist or has not ended.", False, {**fields, "fate": None})
     _, result, slot, _, voters, eligible, _ = line
-    text = f"Vote {poll[:12]} has ended on page {slot:,}: {result.replace('_', ' ')}. {voters:,} of {eligible:,} voted."
+    text = f"Vote {poll[:12]} ended in block {slot:,}: {result.replace('_', ' ')}. {voters:,} of {eligible:,} voted."
     return VerifiedClaim(text, True, {**fields, "fate": result, "voters": voters, "entitled": eligible})
 
 
@@ -283,7 +277,7 @@ def _parse_hex(text: str, length: int, label: str) -> bytes:
     except ValueError:
         data = b""
     if len(data) != length:
-        raise InvalidInputError(f"{label} has {2 * length} hex digits.")
+        raise InvalidInputError(f"{label} must have {2 * length} hex digits.")
     return data
 
 
@@ -295,9 +289,7 @@ def _get_proof_path(url: str) -> str:
     for prefix, kind in PROOF_KINDS_BY_PATH.items():
         if path.startswith(prefix) and path != prefix:
             return f"{PROOF_PATH_PREFIX}{kind}/{path.removeprefix(prefix)}"
-    raise InvalidInputError(
-        "Give the address of the page of an offer, a member, a value or a vote, as the browser shows it."
-    )
+    raise InvalidInputError("Enter the URL of a listing, member, policy or vote page, as shown in the browser.")
 
 
 def _matches_request(path: str, fields: dict[str, Any]) -> bool:
@@ -319,7 +311,7 @@ def _fetch_proof(url: str, path: str) -> bytes:
 
     scheme, _, rest = url.partition("://")
     if scheme not in ("http", "https"):
-        raise InvalidInputError("The address of a node begins with http:// or https://.")
+        raise InvalidInputError("The URL must start with http:// or https://.")
     connection_class = http.client.HTTPSConnection if scheme == "https" else http.client.HTTPConnection
     try:
         with closing(connection_class(rest.partition("/")[0], timeout=RESPONSE_TIMEOUT_S)) as connection:
@@ -327,7 +319,7 @@ def _fetch_proof(url: str, path: str) -> bytes:
             response = connection.getresponse()
             data: bytes = response.read(MAX_MESSAGE_BYTES + 1)
     except (OSError, http.client.HTTPException, ValueError) as error:
-        raise NodeError(f"No proof came from {url}: {error or type(error).__name__}.") from error
+        raise NodeError(f"Cannot fetch a proof from {url}: {error or type(error).__name__}.") from error
     if response.status != 200:
-        raise NodeError(f"No proof came from {url}: it answered with status {response.status}.")
+        raise NodeError(f"Cannot fetch a proof from {url}: HTTP status {response.status}.")
     return data

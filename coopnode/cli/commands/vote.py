@@ -18,16 +18,16 @@ STATE_LABELS = {
     "proposed": "proposed",
     "notice": "notice",
     "open": "open",
-    "counting": "being counted",
+    "counting": "counting",
     "carried": "carried",
-    "enacted": "in force",
-    "rejected": "not carried",
-    "no_quorum": "too few voted",
+    "enacted": "in effect",
+    "rejected": "not passed",
+    "no_quorum": "no quorum",
     "void": "void",
 }
 HIDDEN_RESULTS_NOTE = (
-    "The count is hidden until the poll closes: in commands, on pages and in the API. "
-    "The ballots lie on every member's node all the same, and whoever reads its own store can count them."
+    "Results are hidden in commands, web pages and the API until the poll closes. The ballots are still "
+    "stored on every member's node, so anyone can count them in their own database."
 )
 
 
@@ -41,7 +41,7 @@ vote.add_command(propose)
 
 
 @vote.command("list")
-@click.option("--all", "everything", is_flag=True, help="Also those that are over.")
+@click.option("--all", "everything", is_flag=True, help="Include finished proposals.")
 @json_option
 @with_examples("coopnode vote list", "coopnode vote list --all")
 @pass_state
@@ -91,7 +91,7 @@ def _format_row(entry: dict[str, Any], awaiting_ids: set[str]) -> tuple[str, ...
 def _format_summary(visible: int, finished: int, awaiting: int) -> str:
     parts = [f"{output.pluralize(visible, 'proposal')}."]
     if finished:
-        parts.append(f"{finished:,} more {'is' if finished == 1 else 'are'} over: `coopnode vote list --all`.")
+        parts.append(f"{finished:,} more {'is' if finished == 1 else 'are'} finished: `coopnode vote list --all`.")
     if awaiting:
         parts.append(f"{output.pluralize(awaiting, 'vote')} {'waits' if awaiting == 1 else 'wait'} for your ballot.")
     return " ".join(parts)
@@ -116,7 +116,7 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
         return
     output.print_line(response["title"])
     output.print_line(
-        f"Proposed by {response['proposer_name']} on {output.format_time(response['said_ms'])}. Id: {response['id']}"
+        f"Proposed by {response['proposer_name']} on {output.format_time(response['said_ms'])}. ID: {response['id']}"
     )
     print_effect(response)
     if response["text"]:
@@ -139,32 +139,34 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
         output.print_line(entry["text"], multiline=True)
     if response["outcome"]:
         output.print_line()
-        output.print_line(f"What came of it, says {response['outcome']['name']}:")
+        output.print_line(f"Outcome, according to {response['outcome']['name']}:")
         output.print_line(response["outcome"]["text"], multiline=True)
 
 
 def print_effect(response: dict[str, Any]) -> None:
     """Print what a proposal does if it passes."""
     if response["effect"]["what"] != "resolve":
-        output.print_line(f"If carried, it {response['effect']['text']}.")
+        output.print_line(f"If passed, it {response['effect']['text']}.")
 
 
 def print_poll_status(response: dict[str, Any]) -> None:
     """Print a proposal's stage, rule, and final or provisional tally."""
     output.print_line(_describe_stage(response))
     if response["rule"] and response["state"] in ("proposed", "notice", "open"):
-        output.print_line(f"Decided as '{response['decision']}': {response['rule']['text']}.")
+        output.print_line(f"Decision class '{response['decision']}': {response['rule']['text']}.")
     final_tally, tally = response["counted"], response["tally"]
     if final_tally:
-        output.print_line(f"Official, page {final_tally['page']}: {final_tally['text']}. {final_tally['turnout']}.")
+        output.print_line(
+            f"Final count in block {final_tally['page']}: {final_tally['text']}. {final_tally['turnout']}."
+        )
     if response["state"] in ("open", "counting"):
         if "text" in tally:
             void_note = (
-                f" {output.pluralize(tally['doubled'], 'ballot')} void: cast twice, differently."
+                f" {output.pluralize(tally['doubled'], 'ballot')} void due to conflicting duplicates."
                 if tally["doubled"]
                 else ""
             )
-            output.print_line(f"Provisional, this node's own count: {tally['text']}. {tally['turnout']}.{void_note}")
+            output.print_line(f"Provisional count by this node: {tally['text']}. {tally['turnout']}.{void_note}")
         else:
             output.print_line(f"{tally['turnout']}.")
     if response["hidden"] and response["state"] in ("notice", "open"):
@@ -177,9 +179,9 @@ def _describe_stage(proposal: dict[str, Any]) -> str:
         case "proposed":
             missing = proposal["seconds_needed"] - len(proposal["seconds"])
             if missing <= 0:
-                return "It comes to a vote with the next page of the minute book."
+                return "The poll opens with the next block."
             condition = f"{output.pluralize(missing, 'more member')} second{'s' if missing == 1 else ''} it"
-            return f"It comes to a vote when {condition}: coopnode vote second {short_id}"
+            return f"The poll opens when {condition}: coopnode vote second {short_id}"
         case "notice":
             return (
                 f"Voting begins on {output.format_time(proposal['opens_ms'])} and ends on "
@@ -190,17 +192,16 @@ def _describe_stage(proposal: dict[str, Any]) -> str:
         case "counting":
             return f"Closed since {output.format_time(proposal['closes_ms'])}; the tellers are counting."
         case "carried":
-            return f"Carried; takes effect on {output.format_time(proposal['enact_ms'])}."
+            return f"Passed; takes effect on {output.format_time(proposal['enact_ms'])}."
         case "enacted":
-            return f"Carried, and in force since page {proposal['page']}."
+            return f"Passed; in effect since block {proposal['page']}."
         case "rejected":
-            return f"Not carried (page {proposal['page']})."
+            return f"Not passed (block {proposal['page']})."
         case "no_quorum":
-            return f"Not carried: too few have voted, twice (page {proposal['page']})."
+            return f"Not passed: the quorum was missed twice (block {proposal['page']})."
         case _:
             return (
-                "Carried, but it did not take effect: it was lifted, or not possible any more (page "
-                f"{proposal['page']})."
+                f"Passed but did not take effect: it was overturned or no longer possible (block {proposal['page']})."
             )
 
 
@@ -222,7 +223,7 @@ def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
 @vote.command("cast")
 @click.argument("proposal")
 @click.argument("choice", nargs=-1, required=True)
-@click.option("--why", default="", help="Your reason, for all to read.")
+@click.option("--why", default="", help="Your reason, visible to everyone.")
 @json_option
 @with_examples(
     "coopnode vote cast 3f2a91c0 yes --why 'More customers'",
@@ -260,7 +261,7 @@ def add_comment(state: CliContext, proposal: str, text: str, *, as_json: bool) -
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"Your comment on '{response['title']}' is number {len(response['comments'])}.")
+    output.print_line(f"Posted comment {len(response['comments'])} on '{response['title']}'.")
 
 
 @vote.command("conclude")
@@ -278,14 +279,14 @@ def publish_outcome(state: CliContext, proposal: str, text: str, *, as_json: boo
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"'{response['title']}' is concluded with your words. All members can read them.")
+    output.print_line(f"Published the outcome of '{response['title']}'.")
 
 
 @vote.command()
 @click.option(
     "--ics",
     type=click.Path(dir_okay=False, allow_dash=True),
-    help="Write all dates as a calendar file; - for the terminal.",
+    help="Write all dates to a calendar file; - for standard output.",
 )
 @json_option
 @with_examples("coopnode vote remind", "coopnode vote remind --ics votes.ics")
@@ -305,11 +306,11 @@ def remind(state: CliContext, ics: str | None, *, as_json: bool) -> None:
     elif awaiting:
         for entry in awaiting:
             output.print_line(
-                f"'{entry['title']}' waits for your ballot until {output.format_time(entry['closes_ms'])}:"
+                f"'{entry['title']}' is awaiting your ballot until {output.format_time(entry['closes_ms'])}:"
             )
             output.print_line(f"  coopnode vote cast {entry['id'][:SHORT_ID_LENGTH]} ...")
     elif sys.stdout.isatty():
-        output.print_line("No vote waits for your ballot.")
+        output.print_line("No polls are awaiting your ballot.")
     if awaiting:
         raise click.exceptions.Exit(1)
 
@@ -321,5 +322,6 @@ def _write_calendar(state: CliContext, path: str) -> None:
         return
     Path(path).write_bytes(text.encode())
     output.print_note(
-        f"{path} holds the dates of {output.pluralize(text.count('BEGIN:VEVENT'), 'vote')}. Open it with your calendar."
+        f"Wrote the dates of {output.pluralize(text.count('BEGIN:VEVENT'), 'vote')} to {path}. Open it with "
+        "your calendar app."
     )

@@ -32,52 +32,53 @@ DEFAULT_TERM = "1y"
 
 @click.command()
 @click.argument("title")
-@click.option("--text", default="", help="What it is about, at length.")
+@click.option("--text", default="", help="Full description.")
 @click.option(
-    "--set", "set_", metavar="NAME=VALUE", help="Set a value: fee=1.5%, seconders=2, criterion_local='Is it ...?'"
+    "--set",
+    "set_",
+    metavar="NAME=VALUE",
+    help="Set a policy parameter: fee=1.5%, seconders=2, criterion_local='Is it ...?'",
 )
-@click.option("--median", metavar="NAME", help="Set a number to the median of all ballots: fee.")
-@click.option("--elect", metavar="OFFICE", help="Elect the tellers, or to any other office: tellers, board, ...")
-@click.option("--candidate", "candidates", multiple=True, metavar="MEMBER", help="With --elect; may be repeated.")
-@click.option("--term", metavar="TIME", help=f"With --elect: how long the office is held; {DEFAULT_TERM} without it.")
-@click.option("--recall", metavar="MEMBER", help="End the term of somebody who holds an office.")
-@click.option("--office", metavar="OFFICE", help="With --recall, for a member with several offices: which.")
-@click.option("--spend", nargs=2, metavar="AMOUNT CURRENCY", help="Spend money of the co-op: 500.00 EUR.")
-@click.option("--to", metavar="WHOM", help="With --spend: who gets it, or what for.")
-@click.option("--admit", metavar="NAME", help="Admit somebody who has applied (`coopnode coop applications`).")
-@click.option("--suspend", metavar="MEMBER", help="Take a member's vote and listings away for a while.")
-@click.option("--for", "for_", metavar="TIME", help="With --suspend: how long, such as 30d.")
-@click.option("--expel", metavar="MEMBER", help="Expel a member. It is heard first, and may appeal.")
-@click.option("--appeal", is_flag=True, help="Ask the members to lift your own expulsion.")
-@click.option("--reinstate", metavar="MEMBER", help="End a suspension, or take a former member in again.")
+@click.option("--median", metavar="NAME", help="Set a numeric parameter, such as fee, to the median of all ballots.")
+@click.option("--elect", metavar="OFFICE", help="Hold an election for an office: tellers, board, ...")
 @click.option(
-    "--rekey", metavar="LINE", help="Give a member that has lost all its keys a new one (`coopnode key regain`)."
+    "--candidate", "candidates", multiple=True, metavar="MEMBER", help="With --elect: a candidate. Repeatable."
 )
+@click.option("--term", metavar="TIME", help=f"With --elect: length of the term. Default: {DEFAULT_TERM}.")
+@click.option("--recall", metavar="MEMBER", help="Remove a member from office.")
+@click.option("--office", metavar="OFFICE", help="With --recall: the office, if the member holds several.")
+@click.option("--spend", nargs=2, metavar="AMOUNT CURRENCY", help="Spend co-op funds: 500.00 EUR.")
+@click.option("--to", metavar="WHOM", help="With --spend: recipient or purpose.")
+@click.option("--admit", metavar="NAME", help="Admit an applicant (`coopnode coop applications`).")
+@click.option("--suspend", metavar="MEMBER", help="Suspend a member's vote and listings.")
+@click.option("--for", "for_", metavar="TIME", help="With --suspend: duration, such as 30d.")
+@click.option("--expel", metavar="MEMBER", help="Expel a member. They can respond first and can appeal.")
+@click.option("--appeal", is_flag=True, help="Appeal your own expulsion.")
+@click.option("--reinstate", metavar="MEMBER", help="End a suspension or readmit a former member.")
+@click.option("--rekey", metavar="LINE", help="Assign a new key to a member who lost all keys (`coopnode key regain`).")
 @click.option(
     "--rule",
     metavar="CLASS",
     type=click.Choice(DECISION_CLASSES),
-    help=f"Change how a class is decided: {', '.join(DECISION_CLASSES)}.",
+    help=f"Change the rule for a decision class: {', '.join(DECISION_CLASSES)}.",
 )
-@click.option("--notice", metavar="TIME", help="With --rule: time to discuss before voting begins.")
-@click.option("--window", metavar="TIME", help="With --rule: how long ballots are taken, at least.")
-@click.option("--quorum", metavar="PERCENT", help="With --rule: how many must take part.")
-@click.option("--threshold", metavar="PERCENT", help="With --rule: share of yes; 50 is more than half.")
-@click.option("--timelock", metavar="TIME", help="With --rule: time from the result until it is in force.")
+@click.option("--notice", metavar="TIME", help="With --rule: discussion period before voting starts.")
+@click.option("--window", metavar="TIME", help="With --rule: minimum voting period.")
+@click.option("--quorum", metavar="PERCENT", help="With --rule: required turnout.")
 @click.option(
-    "--option", "options", multiple=True, metavar="TEXT", help="A choice, where it is not yes or no; may be repeated."
+    "--threshold", metavar="PERCENT", help="With --rule: required share of yes votes; 50 means more than half."
+)
+@click.option("--timelock", metavar="TIME", help="With --rule: delay until the decision takes effect.")
+@click.option(
+    "--option", "options", multiple=True, metavar="TEXT", help="An option for a multiple-choice poll. Repeatable."
 )
 @click.option(
-    "--method",
-    type=click.Choice(VOTING_METHODS),
-    help="How choices are counted; approval without it, ranked for elections.",
+    "--method", type=click.Choice(VOTING_METHODS), help="Voting method. Default: approval, or ranked for elections."
 )
-@click.option("--seats", type=click.IntRange(1, 32), help="How many of the choices win.")
-@click.option(
-    "--closes", metavar="TIME", help="How long ballots are taken, if longer than the rule says: 20s, 12h, 14d."
-)
-@click.option("--hidden", is_flag=True, help="Show no count before the poll closes.")
-@click.option("--review", metavar="TIME", help="When the members want to look at it again, such as 1y.")
+@click.option("--seats", type=click.IntRange(1, 32), help="Number of winners.")
+@click.option("--closes", metavar="TIME", help="Voting period, if longer than the rule requires: 20s, 12h, 14d.")
+@click.option("--hidden", is_flag=True, help="Hide results until the poll closes.")
+@click.option("--review", metavar="TIME", help="Time until the decision should be reviewed, such as 1y.")
 @json_option
 @with_examples(
     "coopnode vote propose 'Open on Mondays?'",
@@ -96,7 +97,7 @@ def propose(
     (`coopnode policy`) set the discussion period, voting period and required majority.
     """
     if not title.strip():
-        raise InvalidInputError("A proposal needs a title: the question that the members answer.")
+        raise InvalidInputError("A proposal needs a title: the question that members vote on.")
     response = state.call_and_broadcast(
         "vote.propose",
         title=title,
@@ -121,11 +122,11 @@ def propose(
     print_effect(response)
     if given["rekey"] is not None:
         output.print_line(
-            "Whoever has made this line will speak for that member: its listings, its orders, its vote. Do not trust a "
-            "message: go there or call, and let the member read its number to you."
+            "The creator of this line will control that member's listings, orders and vote. Do not trust a "
+            "message: visit or call the member and have them read the fingerprint to you."
         )
     print_poll_status(response)
-    output.print_line("Its id:")
+    output.print_line("Proposal ID:")
     output.print_line(response["id"])
 
 
@@ -133,18 +134,14 @@ def _build_effect(options: Json) -> Json:
     """Build the proposal's effect. Raises InvalidInputError for conflicting or incomplete options."""
     effects = [effect for effect in _iter_effects(options) if effect is not None]
     if len(effects) > 1:
-        raise InvalidInputError(
-            "A proposal does one thing: make one for each, so that members can decide each for itself."
-        )
+        raise InvalidInputError("A proposal can have only one effect. Submit a separate proposal for each.")
     effect = effects[0] if effects else {"what": "resolve"}
     if options["options"] and effect["what"] == "elect":
-        raise InvalidInputError("In an election the candidates are the choices: leave --option out.")
+        raise InvalidInputError("--option cannot be used in an election: the candidates are the options.")
     for kind, names in DEPENDENT_OPTIONS.items():
         for name in names:
             if options[name] and effect["what"] != kind:
-                raise InvalidInputError(
-                    f"--{name.strip('_').removesuffix('s')} goes with --{kind}: say both, or neither."
-                )
+                raise InvalidInputError(f"--{name.strip('_').removesuffix('s')} requires --{kind}.")
     return effect
 
 
@@ -162,9 +159,7 @@ def _iter_effects(options: Json) -> Iterable[Json | None]:
     if options["set_"] is not None:
         name, separator, value = options["set_"].partition("=")
         if not separator or not name.strip():
-            raise InvalidInputError(
-                "Write --set NAME=VALUE, such as --set fee=1.5%. `coopnode policy` lists the names."
-            )
+            raise InvalidInputError("Use --set NAME=VALUE, such as --set fee=1.5%. `coopnode policy` lists the names.")
         yield {"what": "set", "name": name.strip(), "value": value.strip()}
     if options["median"] is not None:
         yield {"what": "number", "name": options["median"]}
@@ -188,7 +183,7 @@ def _iter_effects(options: Json) -> Iterable[Json | None]:
         yield {"what": "admit", "application": options["admit"]}
     if options["suspend"] is not None:
         if options["for_"] is None:
-            raise InvalidInputError("Say for how long: add --for 30d. It can be up to 180 days.")
+            raise InvalidInputError("--suspend requires a duration of up to 180 days, such as --for 30d.")
         yield {
             "what": "suspend",
             "member": options["suspend"],
@@ -212,13 +207,13 @@ def _build_spend_effect(money: tuple[str, str], recipient: str | None) -> Json:
 
     amount, currency = money
     if len(currency) != 3 or not currency.isascii() or not currency.isalpha():
-        raise InvalidInputError(f"'{currency}' is not a currency: write --spend 500.00 EUR, with three letters.")
+        raise InvalidInputError(f"'{currency}' is not a three-letter currency code. Example: --spend 500.00 EUR.")
     if recipient is None:
-        raise InvalidInputError("Say who gets the money, or what it is for: add --to 'Valley Garage'.")
+        raise InvalidInputError("--spend requires a recipient or purpose, such as --to 'Valley Garage'.")
     try:
         amount_minor = parse_price(amount, currency.upper())
     except ParseError as error:
-        raise InvalidInputError(f"This amount cannot be read: {error}.") from error
+        raise InvalidInputError(f"Invalid amount: {error}.") from error
     return {"what": "spend", "amount_minor": amount_minor, "currency": currency.upper(), "to": recipient}
 
 
@@ -235,5 +230,7 @@ def _build_rule_effect(options: Json) -> Json:
         if options[name]
     }
     if not changes:
-        raise InvalidInputError("Say what shall change: --notice, --window, --quorum, --threshold or --timelock.")
+        raise InvalidInputError(
+            "--rule requires at least one of --notice, --window, --quorum, --threshold or --timelock."
+        )
     return {"what": "rule", "decision": options["rule"], "rule": changes}

@@ -15,9 +15,11 @@ from coopnode.common.errors import InvalidInputError
 
 @click.command()
 @click.argument("store", envvar="COOPNODE_STORE", default="")
-@click.option("--node", "node_url", default="", help="Where the node is, if this machine reaches it elsewhere.")
-@click.option("--host", help="Address on which to listen, instead of that of the settings.")
-@click.option("--port", type=click.IntRange(0, 65535), help="Port, instead of that of the settings; 0: a free one.")
+@click.option(
+    "--node", "node_url", default="", help="URL of the node, if this machine reaches it at a different address."
+)
+@click.option("--host", help="Listen address. Overrides the setting.")
+@click.option("--port", type=click.IntRange(0, 65535), help="Listen port; 0 picks a free one. Overrides the setting.")
 @with_examples("coopnode worker postgresql://reader@db.example/hub --node http://10.0.0.5:8420 --host 0.0.0.0")
 @pass_state
 def worker(state: CliContext, store: str, node_url: str, host: str | None, port: int | None) -> None:
@@ -41,9 +43,9 @@ def worker(state: CliContext, store: str, node_url: str, host: str | None, port:
         port=config.port if port is None else port,
     )
     if not config.store.startswith(("postgresql://", "postgres://")):
-        raise InvalidInputError("Say where the node has its database: an address that begins with postgresql://.")
+        raise InvalidInputError("Specify the node's database as a postgresql:// URL.")
     if node_url and not node_url.startswith(("http://", "https://")):
-        raise InvalidInputError("--node must begin with http:// or https://.")
+        raise InvalidInputError("--node must start with http:// or https://.")
     logging.configure_logging(config.log_format, config.log_level)
     data_dir.path.mkdir(mode=0o700, parents=True, exist_ok=True)
     with data_dir.lock():

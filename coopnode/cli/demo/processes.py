@@ -65,14 +65,15 @@ class DemoNode:
         """Raise DemoFailedError if the process has exited."""
         if self._process is not None and self._process.poll() is not None:
             raise DemoFailedError(
-                f"The node of '{self.shop.name}' has ended; the end of {self._log_path}: {self._read_last_log_line()}"
+                f"The node of '{self.shop.name}' has exited. Last line of {self._log_path}: "
+                f"{self._read_last_log_line()}"
             )
 
     def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
         """Call an RPC operation as the shop's operator."""
         client = self.get_client()
         if client is None:
-            raise DemoFailedError(f"The node of '{self.shop.name}' does not answer.")
+            raise DemoFailedError(f"The node of '{self.shop.name}' is not responding.")
         return client.call(name, **arguments)
 
     def get(self, path: str) -> dict[str, Any] | None:
@@ -85,13 +86,13 @@ class DemoNode:
             response = connection.getresponse()
             data = response.read()
         except (OSError, HTTPException) as error:
-            raise DemoFailedError(f"{self.url}{path} does not answer: {error}.") from error
+            raise DemoFailedError(f"{self.url}{path} is not responding: {error}.") from error
         finally:
             connection.close()
         if response.status == 404:
             return None
         if response.status != 200:
-            raise DemoFailedError(f"{self.url}{path} answers {response.status}.")
+            raise DemoFailedError(f"{self.url}{path} returned HTTP status {response.status}.")
         body: dict[str, Any] = json.loads(data)
         return body
 
@@ -99,7 +100,7 @@ class DemoNode:
         """Like `get`, but raise DemoFailedError on 404."""
         body = self.get(path)
         if body is None:
-            raise DemoFailedError(f"{self.url}{path} is not found.")
+            raise DemoFailedError(f"{self.url}{path} was not found.")
         return body
 
     def request_stop(self) -> None:

@@ -59,7 +59,7 @@ SHOPS = (
         "hardware",
         "Hardware Store",
         "hardware.csv",
-        "Screws by the piece, tools that last, and somebody who knows which one you need.",
+        "Screws by the piece, tools that last, and expert advice.",
         (470_448_000, 83_341_000),
         "Station Road 12, Valley Bridge",
         "Mo-Fr 08:00-18:00; Sa 08:00-16:00",
@@ -80,7 +80,7 @@ SHOPS = (
         "bicycles",
         "Bicycle Workshop",
         "bicycle-workshop.csv",
-        "We mend what others replace. Parts and tyres for old and new bicycles.",
+        "We repair what others replace. Parts and tyres for old and new bicycles.",
         (470_603_000, 83_512_000),
         "Bridge Street 3, Valley Bridge",
         "Tu-Fr 10:00-18:30; Sa 10:00-14:00",
@@ -105,7 +105,7 @@ def get_stock_files(shop: DemoShop) -> list[Path]:
     """Return the files that a shop imports. Raises NodeError if its main file is missing."""
     main_file = _get_examples_dir() / shop.stock_file
     if not main_file.is_file():
-        raise NodeError(f"The example stock {main_file} is missing: install coopnode again.")
+        raise NodeError(f"The example inventory {main_file} is missing. Reinstall coopnode.")
     extra_files = (
         [] if shop.extra_stock_file is None else [REPO_ROOT.parent / "shared" / "data" / shop.extra_stock_file]
     )

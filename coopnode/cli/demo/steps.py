@@ -36,7 +36,7 @@ STEP_TIMEOUT_S = 60.0
 POLL_INTERVAL_S = 0.05
 MIN_VOTING_PERIOD_MS = 4_000
 """Minimum voting period; extended on slow machines."""
-PROPOSAL_TITLE = "Which fee on our sales shall pay for the network?"
+PROPOSAL_TITLE = "What fee on our sales should fund the network?"
 FEE_BALLOTS_BP = (50, 80, 100, 30, 60)
 """The five shops' ballots, in basis points."""
 SEARCH_QUERY = "tyre"
@@ -99,7 +99,7 @@ class DemoScenario:
             self._wait_for_all_nodes("nodes started", lambda node: node.get_client() is not None)
 
     def _create_coop(self) -> None:
-        with self._timed_step("co-op founded, four joined with one invitation"):
+        with self._timed_step("co-op created, four joined with one invitation"):
             first, *others = self.nodes
             first.call("coop.found", name=COOP_NAME, charter="fast")
             invitation = first.call("coop.invite", uses=len(others))["invitation"]
@@ -111,7 +111,7 @@ class DemoScenario:
             )
 
     def _import_inventory(self) -> None:
-        with self._timed_step("stocks imported"):
+        with self._timed_step("inventories imported"):
             for node in self.nodes:
                 node.call("profile.set", profile=node.shop.profile)
                 for shipping_method, terms in node.shop.shipping_methods.items():
@@ -121,25 +121,25 @@ class DemoScenario:
                 for file in get_stock_files(node.shop):
                     client = node.get_client()
                     if client is None:
-                        raise DemoFailedError(f"The node of '{node.shop.name}' does not answer.")
+                        raise DemoFailedError(f"The node of '{node.shop.name}' is not responding.")
                     report, _ = import_file(client, file, keep_going=True)
                     if not report.imported:
-                        raise DemoFailedError(f"{file.name} gave no article.")
-                    skipped = f", {output.pluralize(report.bad, 'bad row')} left out" if report.bad else ""
+                        raise DemoFailedError(f"{file.name} contains no products.")
+                    skipped = f", {output.pluralize(report.bad, 'bad row')} skipped" if report.bad else ""
                     output.print_line(
-                        f"  {node.shop.name}: {output.pluralize(report.imported, 'article')} of {file.name}{skipped}"
+                        f"  {node.shop.name}: {output.pluralize(report.imported, 'article')} from {file.name}{skipped}"
                     )
 
     def _wait_for_convergence(self) -> None:
-        with self._timed_step("the same catalogue on all five nodes"):
+        with self._timed_step("the same catalog on all five nodes"):
             self._wait_for_replication()
             self._wait_for_all_nodes("nodes searchable", lambda node: node.call("status")["searchable"])
         rows = [(node.shop.name, node.url, self.roots[node.member][:16]) for node in self.nodes]
-        output.print_table(("shop", "url", "state root, the same on all"), rows)
+        output.print_table(("shop", "url", "state root (identical on all nodes)"), rows)
 
     def _search_catalog(self) -> None:
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
-        with self._timed_step("searched on a node that owns none of the goods"):
+        with self._timed_step("searched on a node that sells none of the results"):
             results = entry_node.get_required(f"/api/v1/listings?q={quote(SEARCH_QUERY)}&limit=5")
             require_condition(
                 results["total"] > 0, f"a search for '{SEARCH_QUERY}' at {entry_node.shop.name} finds nothing"
@@ -148,10 +148,10 @@ class DemoScenario:
                 own_listing = entry_node.get(f"/api/v1/listings/{entry_node.member}/{quote(listing['sku'], safe='')}")
                 require_condition(
                     listing["member"] != entry_node.member and own_listing is None,
-                    f"{entry_node.shop.name} owns '{listing['title']}' itself",
+                    f"{entry_node.shop.name} sells '{listing['title']}' itself",
                 )
         output.print_line(
-            f"  '{SEARCH_QUERY}' asked at {entry_node.shop.name} ({entry_node.url}): "
+            f"  '{SEARCH_QUERY}' searched at {entry_node.shop.name} ({entry_node.url}): "
             f"{output.pluralize(results['total'], 'listing')}"
         )
         output.print_table(
@@ -163,7 +163,7 @@ class DemoScenario:
         """Let one shop show other shops' products for a commission."""
         curator = next(node for node in self.nodes if node.shop.dir_name == CURATOR_SHOP)
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
-        with self._timed_step("a storefront with goods of three owners"):
+        with self._timed_step("a storefront with products of three sellers"):
             for node in self.nodes:
                 node.call("licence.grant", said={"commission_bp": COMMISSION_BP})
             storefront = curator.call(
@@ -180,11 +180,12 @@ class DemoScenario:
                 curator.call("section.put", **section, member=item["member"], sku=item["sku"])
             path = f"/api/v1/storefronts/{curator.member}/{storefront}"
             self._wait_until(
-                "its goods on another node", [lambda: _count_storefront_items(entry_node.get(path)) == len(listings)]
+                "storefront products on another node",
+                [lambda: _count_storefront_items(entry_node.get(path)) == len(listings)],
             )
         sellers = ", ".join(item["member_name"] for item in listings)
         output.print_line(
-            f"  {STOREFRONT_NAME}, kept by {curator.shop.name}, with goods of {sellers}: "
+            f"  {STOREFRONT_NAME}, curated by {curator.shop.name}, with products of {sellers}: "
             f"{curator.url}/shop/{storefront}"
         )
 
@@ -201,7 +202,7 @@ class DemoScenario:
     def _order_as_guest(self) -> None:
         """Order the whole list as a guest, on a node that sells only part of it."""
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
-        with self._timed_step("everything on the list ordered as a guest, in one basket"):
+        with self._timed_step("everything on the list ordered as a guest, in one checkout"):
             client = ApiClient(entry_node.url)
             lines = client.match_shopping_list(ListMatchRequest(text="\n".join(SHOPPING_LIST), near=TRIP_START)).lines
             best = [_pick_cheapest(product.offers[0] for product in line.things if product.will_do) for line in lines]
@@ -217,11 +218,11 @@ class DemoScenario:
         totals = ["" if item.total is None else item.total.text for item in orders]
         rows = [(item.member_name, item.number, total) for item, total in zip(orders, totals, strict=True)]
         output.print_table(("shop", "order", ">total"), rows)
-        output.print_line(f"  The guest follows them at {checkout.page}")
+        output.print_line(f"  The guest can track them at {checkout.page}")
 
     def _vote_on_fee(self) -> None:
         with self._timed_step(
-            f"the fee decided by {len(FEE_BALLOTS_BP)} ballots, official and in force on all five nodes"
+            f"the fee decided by {len(FEE_BALLOTS_BP)} ballots, final and in effect on all five nodes"
         ):
             effect = {"what": "number", "name": "fee_bp"}
             proposal = self.nodes[-1].call(
@@ -238,15 +239,15 @@ class DemoScenario:
             for node, fee_bp in zip(self.nodes, FEE_BALLOTS_BP, strict=True):
                 node.call("vote.cast", proposal=proposal["id"], choice=fee_bp)
             self._wait_for_all_nodes(
-                "nodes where it is official", lambda node: node.get_required(path)["state"] == "enacted"
+                "nodes where the result is final", lambda node: node.get_required(path)["state"] == "enacted"
             )
         fees = [_get_fee(node) for node in self.nodes]
-        require_condition(len({(fee["text"], fee["page"]) for fee in fees}) == 1, "the nodes do not hold the same fee")
+        require_condition(len({(fee["text"], fee["page"]) for fee in fees}) == 1, "the nodes disagree about the fee")
         output.print_line(
             f"  {PROPOSAL_TITLE} {', '.join(map(format_percent, FEE_BALLOTS_BP))}: the median is {fees[0]['text']}"
         )
         output.print_table(
-            ("asked at", ">fee", ">set on page"),
+            ("node", ">fee", ">set in block"),
             [(node.shop.name, fee["text"], str(fee["page"])) for node, fee in zip(self.nodes, fees, strict=True)],
         )
 
@@ -254,10 +255,10 @@ class DemoScenario:
 
     def _wait_for_replication(self) -> None:
         """Wait until every node has every member's published catalog."""
-        self._wait_for_all_nodes("catalogues published", self._has_published)
+        self._wait_for_all_nodes("catalogs published", self._has_published)
         self.roots = {node.member: self._get_state_roots(node)[node.member] for node in self.nodes}
         pairs = [(node, seller_id) for node in self.nodes for seller_id in self.roots]
-        self._wait_until("catalogues on all nodes", [partial(self._is_replicated, *pair) for pair in pairs])
+        self._wait_until("catalogs on all nodes", [partial(self._is_replicated, *pair) for pair in pairs])
 
     def _get_state_roots(self, node: DemoNode) -> dict[str, str]:
         """Return each member's state root at `node`, or "" if its catalog is incomplete there."""
@@ -307,7 +308,7 @@ class DemoScenario:
 def require_condition(condition: bool, message: str) -> None:
     """Raise DemoFailedError with `message` unless the condition holds."""
     if not condition:
-        raise DemoFailedError(f"The demo did not hold: {message}.")
+        raise DemoFailedError(f"Demo check failed: {message}.")
 
 
 def _pick_cheapest(offers: Iterable[ListOfferSchema]) -> ListOfferSchema:
@@ -316,7 +317,7 @@ def _pick_cheapest(offers: Iterable[ListOfferSchema]) -> ListOfferSchema:
 
 def _build_order(part: SellerCartSchema) -> SellerOrderInput:
     """Build the order that accepts one seller's part of a cart estimate."""
-    require_condition(part.total is not None, f"{part.member_name} has nothing of what it lists")
+    require_condition(part.total is not None, f"{part.member_name} has none of its listed products available")
     assert part.total is not None
     items = tuple(OrderItemInput(sku=line.sku, packs=line.packs) for line in part.lines if line.packs)
     shipping_method = part.delivery[part.way].name

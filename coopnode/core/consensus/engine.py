@@ -86,7 +86,7 @@ class ConsensusEngine:
                 pass
         except ProtocolError as error:
             # Other nodes would reject the same statement. Log the error and keep serving the shop.
-            log.error("the minute book cannot be kept here: %s", error)
+            log.error("Consensus cannot proceed on this node: %s", error)
         return output
 
     def next_deadline_ms(self) -> int | None:
@@ -210,7 +210,7 @@ class ConsensusEngine:
                     rounds.parent, calls.calls, ctx.now_ms, self._make_block_context(ctx)
                 )
             except ProtocolError as error:
-                log.info("the members cannot reconvene yet: %s", error)
+                log.info("Members cannot reconvene yet: %s", error)
                 return None
             self._recovery_rounds = ConsensusRounds(
                 base_state,
@@ -379,7 +379,7 @@ class ConsensusEngine:
         try:
             state_proofs.update_epoch_path(tx, before.roster, after)
         except InternalError:  # Only state proofs need this, so a failure must not halt the chain.
-            log.exception("the tellers of page %d cannot be shown to outsiders", after.roster.slot)
+            log.exception("Cannot build the teller proof for block %d", after.roster.slot)
         membership.save_snapshot_if_due(tx, after)
         if self._confirms_return(tx, certificate):
             tx.meta.set(RECOVERY_NONCE_KEY, None)

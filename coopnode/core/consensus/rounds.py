@@ -130,7 +130,7 @@ class ConsensusRounds:
             try:
                 after = block_validation.validate_block(block, before, self.base_state, self._block_context)
             except ProtocolError as error:
-                log.info("a draft for page %d is not right: %s", block.slot, error)
+                log.info("Invalid block proposal for slot %d: %s", block.slot, error)
                 return True
             self._states[block.block_id] = after
             self._blocks[block.block_id] = block

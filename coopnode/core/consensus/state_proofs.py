@@ -137,7 +137,7 @@ def _find_shortest_path(
         except ProtocolError:  # A signer's key has since been replaced by vote.
             continue
         return anchor, [step]
-    raise InternalError("the tellers of this page are not known from the pages before")
+    raise InternalError("the tellers of this block cannot be derived from earlier blocks")
 
 
 def _find_anchors(paths: EpochPaths, certificate: FinalityCertificate, state: CoopState) -> list[TellerTermRow]:

@@ -186,7 +186,7 @@ class IngestPipeline:
             for item in tx.gossip_items.list_by_kind(kind, member_id):
                 try:
                     if identity is None:
-                        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the identity is gone")
+                        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the identity is no longer known")
                     if kind is ItemKind.HEAD:
                         self._head_functions.verify_head(
                             self._head_functions.decode_head(item.data), membership.coop_id, identity
@@ -230,10 +230,10 @@ class IngestPipeline:
         membership = self._require_membership()
         identity = membership.get_identity(head.stream.member_id)
         if identity is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author of the head is not known here yet")
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author of the head is not known yet")
         self._head_functions.verify_head(head, membership.coop_id, identity)
         if not membership.roster.is_member(head.stream.member_id):
-            raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of the head does not belong to the co-op")
+            raise ProtocolError(RejectionReason.NOT_MEMBER, "the author of the head is not a member of the co-op")
         catalog_head.check_not_future(head, self._now_ms())
         slot = get_head_slot(head)
         current_data = tx.gossip_items.get_by_slot(ItemKind.HEAD, slot)
@@ -305,7 +305,7 @@ class IngestPipeline:
         member_id = self._get_member_id(tx, statement)
         if member_id is None or membership.get_identity(member_id) is None:
             raise ProtocolError(
-                RejectionReason.UNKNOWN_AUTHOR, "the member of this identity statement is not known here yet"
+                RejectionReason.UNKNOWN_AUTHOR, "the member of this identity statement is not known yet"
             )
         rank = 1
         if statement.prev is not None:
@@ -335,7 +335,7 @@ class IngestPipeline:
 
     def _require_membership(self) -> CoopMembership:
         if self.membership is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node belongs to no co-op yet")
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node does not belong to a co-op yet")
         return self.membership
 
     def _store_item(
@@ -367,7 +367,7 @@ class IngestPipeline:
         evidence = tx.gossip_items.get_by_slot(kind, get_evidence_slot(slot))
         conflicting = sorted({current, other, *([evidence] if evidence is not None else [])}, key=get_object_id)
         if other not in conflicting[:2]:
-            raise ProtocolError(RejectionReason.STALE, "two contradicting words of this author are kept already")
+            raise ProtocolError(RejectionReason.STALE, "two conflicting items of this author are already stored")
         tx.gossip_items.add_evidence(slot, (current, other), self._now_ms())
         for data in (current, evidence):
             if data is not None:

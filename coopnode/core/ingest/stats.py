@@ -36,8 +36,8 @@ class IngestStats:
             ({"kind": kind.value, "fate": status, "reason": reason.value if reason else ""}, count)
             for (kind, status, reason), count in self._items.copy().items()
         ]
-        items_help = "Signed items that came since the start, by what became of them and why."
-        lag_help = "Seconds between a member's signing a head and its being accepted here, by that member's clock."
+        items_help = "Signed items received since startup, by result and reason."
+        lag_help = "Seconds from the signing of a head (by its author's clock) to its acceptance by this node."
         return [
             MetricFamily("coopnode_items_total", "counter", items_help, items),
             MetricFamily("coopnode_head_lag_seconds", "histogram", lag_help, [({}, self._lag)]),

@@ -78,26 +78,24 @@ def check_author(statement: SignedStatement, state: CoopState) -> None:
     """Raise ProtocolError (not_member) for a non-member, except for applications and ballots."""
     if statement.kind not in (statements.APPLICATION, statements.BALLOT) and not state.is_member(statement.member_id):
         raise ProtocolError(
-            RejectionReason.NOT_MEMBER, f"the author of the {statement.kind} does not belong to the co-op"
+            RejectionReason.NOT_MEMBER, f"the author of the {statement.kind} is not a member of the co-op"
         )
 
 
 def _validate_invitation(invitation: SignedStatement, validation: ValidationContext) -> bytes:
     used = validation.roster.invitation_uses.get(invitation.slot, 0)
     if validation.roster.time_ms > invitation.fields["until_ms"] or used >= invitation.fields["uses"]:
-        raise ProtocolError(RejectionReason.SUPERSEDED, "the invitation has expired, or been used up")
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the invitation has expired or has been used up")
     return invitation.kind.encode()
 
 
 def _validate_application(application: SignedStatement, validation: ValidationContext) -> bytes:
     if application.member_id in validation.roster.members:
-        raise ProtocolError(RejectionReason.SUPERSEDED, "the applicant is on the roster already")
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the applicant is already on the roster")
     admission.verify_application(application.signed.to_bytes(), validation.roster)
     invitation_data = validation.tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
     if invitation_data is None:  # not received yet, or used up and dropped; `_validate_invitation` tells which
-        raise ProtocolError(
-            RejectionReason.UNKNOWN_PROPOSAL, "the invitation of this application is not known here yet"
-        )
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the invitation for this application is not known yet")
     admission.check_invitation(invitation_data, application, validation.roster, validation.membership.get_identity)
     return application.kind.encode()
 
@@ -107,7 +105,7 @@ def _validate_application(application: SignedStatement, validation: ValidationCo
 
 def _validate_proposal(proposal: SignedStatement, validation: ValidationContext) -> bytes:
     if proposal.statement_id in validation.roster.polls or proposal.statement_id in validation.roster.outcomes:
-        raise ProtocolError(RejectionReason.SUPERSEDED, "the proposal stands in the minute book")
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the proposal is already in the chain")
     effects.get_effect_definition(proposal)
     return proposal.kind.encode()
 
@@ -115,7 +113,7 @@ def _validate_proposal(proposal: SignedStatement, validation: ValidationContext)
 def _validate_second(second: SignedStatement, validation: ValidationContext) -> bytes:
     proposal_id = bytes(second.fields["proposal"])
     if proposal_id in validation.roster.polls or proposal_id in validation.roster.outcomes:
-        raise ProtocolError(RejectionReason.SUPERSEDED, "the proposal has come to a vote already")
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the proposal has already been put to a vote")
     _require_proposal(proposal_id, validation)
     return proposal_id
 
@@ -130,13 +128,13 @@ def _validate_comment(statement: SignedStatement, validation: ValidationContext)
 def _require_proposal(proposal_id: bytes, validation: ValidationContext) -> None:
     outcome = validation.roster.outcomes.get(proposal_id)
     if outcome is not None and outcome.time_ms + COMMENT_WINDOW_MS <= validation.roster.time_ms:
-        raise ProtocolError(RejectionReason.POLL_CLOSED, "the poll has ended long ago")
+        raise ProtocolError(RejectionReason.POLL_CLOSED, "the poll closed too long ago")
     if (
         outcome is None
         and proposal_id not in validation.roster.polls
         and not validation.tx.gossip_items.contains(proposal_id)
     ):
-        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the proposal is not known here yet")
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the proposal is not known yet")
 
 
 def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> bytes:
@@ -146,7 +144,7 @@ def _validate_ballot(ballot: SignedStatement, validation: ValidationContext) -> 
     # Use the closing time, not the next tally time: there may be an earlier tally whose block is late.
     if validation.now_ms > poll.closes_at_ms + parameters.get_int_parameter(validation.roster.policy, "settle_ms"):
         raise ProtocolError(
-            RejectionReason.BEING_COUNTED, "the poll is being counted: the ballot waits in case it goes on"
+            RejectionReason.BEING_COUNTED, "the poll is being tallied; the ballot is deferred in case it continues"
         )
     return poll.poll_id
 
@@ -161,9 +159,9 @@ def _validate_ballot_list(statement: SignedStatement, validation: ValidationCont
     """Validate a teller's ballot list or an exhibit of ballots from it."""
     poll = validation.roster.require_open_poll(statement.fields["poll"])
     if statement.fields["moment"] < poll.count_index:
-        raise ProtocolError(RejectionReason.SUPERSEDED, "this count stands in the minute book")
+        raise ProtocolError(RejectionReason.SUPERSEDED, "this tally is already in the chain")
     if statement.fields["moment"] > poll.count_index:
-        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the count before this one is not known here yet")
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the previous tally is not known yet")
     _require_teller(statement, validation.reconvened_state or validation.roster)
     return poll.poll_id
 
@@ -180,11 +178,9 @@ def _validate_consensus_message(statement: SignedStatement, validation: Validati
     ):
         state = validation.reconvened_state
     if (statement.fields["teller_epoch"], statement.fields["slot"]) <= (state.teller_epoch, state.slot):
-        raise ProtocolError(RejectionReason.SUPERSEDED, "this slot of the minute book is official already")
+        raise ProtocolError(RejectionReason.SUPERSEDED, "this slot is already finalized")
     if statement.fields["teller_epoch"] > state.teller_epoch:
-        raise ProtocolError(
-            RejectionReason.UNKNOWN_PROPOSAL, "the page that brings these tellers is not known here yet"
-        )
+        raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the block that appoints these tellers is not known yet")
     _require_teller(statement, state)
     if validation.vote_limiter is not None:
         validation.vote_limiter.check(statement, validation.tx, state)
@@ -193,14 +189,14 @@ def _validate_consensus_message(statement: SignedStatement, validation: Validati
 
 def _require_teller(statement: SignedStatement, state: CoopState) -> None:
     if statement.member_id not in state.tellers:
-        raise ProtocolError(RejectionReason.NOT_ENTITLED, f"a {statement.kind} counts only from a teller")
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, f"only a teller can send a {statement.kind}")
 
 
 def _validate_reconvene(statement: SignedStatement, validation: ValidationContext) -> bytes:
     parent = bytes(statement.fields["parent"])
     if parent != validation.roster.block_id and not validation.tx.gossip_items.contains(parent):
         raise ProtocolError(
-            RejectionReason.WRONG_PARENT, "the page that the call names is not the latest one here, nor a draft"
+            RejectionReason.WRONG_PARENT, "the parent is neither the latest block nor a known block proposal"
         )
     if not validation.roster.is_active(statement.member_id):
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only active members can reconvene the co-op")
@@ -215,7 +211,7 @@ def _validate_status_change(statement: SignedStatement, validation: ValidationCo
     if statement.fields["slot"] < entry.since_slot or (
         statement.kind == statements.REACTIVATE and entry.status != DORMANT
     ):
-        raise ProtocolError(RejectionReason.SUPERSEDED, "the minute book has it already, or something later")
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this or a newer statement")
     return statement.kind.encode()
 
 
@@ -225,7 +221,7 @@ def _validate_attestation(statement: SignedStatement, validation: ValidationCont
     if AttestationEntry(statement.member_id, fields["until_ms"]) in existing or (
         not fields["until_ms"] and all(attestation.attester_id != statement.member_id for attestation in existing)
     ):
-        raise ProtocolError(RejectionReason.SUPERSEDED, "the minute book has it already")
+        raise ProtocolError(RejectionReason.SUPERSEDED, "the chain already has this attestation")
     admission.check_attestation(statement, validation.roster)
     return statement.kind.encode()
 

@@ -42,7 +42,7 @@ class ConsensusVoteLimiter:
         # A slot reached by at least one honest teller, and by more than this teller alone.
         reached = latest[min(max(max_faulty(teller_count), 1), teller_count - 1)]
         if slot > reached + MAX_SLOTS_AHEAD:
-            raise ProtocolError(RejectionReason.QUOTA, "this teller is far ahead of the others")
+            raise ProtocolError(RejectionReason.QUOTA, "this teller is too far ahead of the others")
         count = self._counts[statement.member_id, statement.kind, epoch, slot]
         if statement.kind == BLOCK:
             is_allowed = can_store_proposal(count, self._accept_votes[statement.statement_id], teller_count)
@@ -51,7 +51,7 @@ class ConsensusVoteLimiter:
                 tx.gossip_items.contains(statement.fields.get("page", statement.statement_id)), count
             )
         if not is_allowed:
-            raise ProtocolError(RejectionReason.QUOTA, "this teller has said too much about one slot")
+            raise ProtocolError(RejectionReason.QUOTA, "this teller sent too many messages for one slot")
 
     def _update_counts(self, tx: Transaction) -> None:
         for item in tx.gossip_items.list_by_topic(CONSENSUS_TOPIC, after=self._seq):

@@ -27,7 +27,7 @@ def create_coop(
     """Create a co-op with this member as its founder."""
     template = CHARTER_PRESETS.get(charter)
     if template is None:
-        raise InvalidInputError(f"There is no charter '{charter}': choose one of {', '.join(CHARTER_PRESETS)}.")
+        raise InvalidInputError(f"Unknown charter '{charter}'. Choose one of: {', '.join(CHARTER_PRESETS)}.")
     post_commit = context.create_coop(tx, name, template)
     membership = context.require_membership()
     post_commit.roster_changed = True
@@ -44,9 +44,9 @@ def create_invitation(
 ) -> tuple[Json, PostCommit]:
     """Create an invitation."""
     if not 1 <= days <= MAX_INVITATION_DAYS:
-        raise InvalidInputError(f"An invitation can hold for 1 to {MAX_INVITATION_DAYS} days.")
+        raise InvalidInputError(f"An invitation must be valid for 1 to {MAX_INVITATION_DAYS} days.")
     if not 1 <= uses <= 100:
-        raise InvalidInputError("An invitation can be used 1 to 100 times.")
+        raise InvalidInputError("An invitation must allow 1 to 100 uses.")
     urls = endpoints or get_own_endpoints(context)
     text, post_commit = context.create_invitation(tx, uses, days, urls)
     is_loopback_only = all(classify_url(url) is AddressKind.LOOPBACK for url in urls)
@@ -121,7 +121,7 @@ def _membership_notes(context: NodeContext) -> list[str]:
     state = context.membership.roster
     entry, term_note = state.members.get(context.member_id), get_term_end_warning(state, context.env.now_ms())
     is_dormant = context.is_member and entry is not None and entry.status == DORMANT
-    dormant_note = "You count as dormant and have no vote: `coopnode coop wake` gives it back."
+    dormant_note = "Your membership is dormant, so you cannot vote. Run `coopnode coop wake` to reactivate it."
     return [*([dormant_note] if is_dormant else []), *([] if term_note is None else [term_note])]
 
 
@@ -152,12 +152,12 @@ def get_own_endpoints(context: NodeContext) -> list[str]:
         return [context.config.public_url]
     if context.config.host in ("0.0.0.0", "::"):  # noqa: S104  # only compared, not bound
         raise InvalidInputError(
-            "This node listens on all addresses, and nothing says at which of them others find it: set 'public_url' "
-            'in its settings, such as "http://192.168.1.20:8420".'
+            "This node listens on all addresses, so its public address is unknown. Set 'public_url' in its "
+            'settings, for example "http://192.168.1.20:8420".'
         )
     if context.config.port == 0:
         raise InvalidInputError(
-            "This node takes any free port: start it first, or set 'port' or 'public_url' in its settings."
+            "This node uses a random port. Start it first, or set 'port' or 'public_url' in its settings."
         )
     return [f"http://{context.config.host}:{context.config.port}"]
 

@@ -64,8 +64,8 @@ def verify_recovery_key(tx: Transaction, context: NodeContext, *, recovery: str)
     """Verify a recovery key and return the member it belongs to. Raises NodeError if it is not current."""
     if not keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(recovery)):
         raise NodeError(
-            "This is not the recovery key of this member: it belongs to another one, or was replaced. Look for the "
-            "latest sheet of paper."
+            "This is not the member's current recovery key. It belongs to another member or has been replaced. "
+            "Use the most recent recovery sheet."
         )
     membership = context.membership
     return {
@@ -89,7 +89,7 @@ def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.M
     """
     identity = _get_replicated_identity(context)
     if context.membership is not None and context.publisher.is_awaiting_key_vote(context.membership):
-        raise NodeError("The members have not voted for your new key yet: there is nothing to replace.")
+        raise NodeError("The members have not approved your new key yet, so it cannot be rotated.")
     if identity is None:
         return context.keys
     replicated_log = tuple(statement.signed.to_bytes() for statement in identity.log)
@@ -101,8 +101,9 @@ def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.M
         return replace(context.keys, identity_log=replicated_log) if is_behind else context.keys
     if not is_recovery:
         raise NodeError(
-            "Two changes of your key contradict each other, and another one would not help. With the recovery key from "
-            "paper it does: `coopnode key rotate --recovery`. Without it, `coopnode key show` says what to do."
+            "There are two conflicting rotations of your key, which a normal rotation cannot resolve. Run "
+            "`coopnode key rotate --recovery` with your recovery key. If you do not have it, see `coopnode key "
+            "show`."
         )
     return replace(context.keys, identity_log=replicated_log)
 
@@ -173,8 +174,8 @@ def recover_keys(
     entry, identity = members[member_id], membership.get_identity(member_id)
     name = member_names.get(member_id, member_id.hex())
     if not entry.is_current:
-        raise NotFoundError(f"{name} does not belong to the co-op any more: join it as somebody new.")
-    assert identity is not None, "the book brings the identity of everybody on the roster"
+        raise NotFoundError(f"{name} is no longer a member of the co-op. Join as a new member.")
+    assert identity is not None, "the chain includes the identity of every member on the roster"
     if keystore.is_encrypted(context.data_dir.keys):
         keystore.load_keys(context.data_dir.keys, passphrase)
     else:

@@ -99,9 +99,7 @@ def read_minutes(
     if page is not None:
         blocks = [block for block in blocks if block.slot == page]
         if not blocks:
-            raise NotFoundError(
-                f"There is no page {page}. `coopnode minutes` shows the latest ones with their numbers."
-            )
+            raise NotFoundError(f"Block {page} does not exist. Run `coopnode minutes` to see the latest blocks.")
     matching = [block for block in blocks if block.slot >= since and block.time_ms >= since_ms]
     latest = matching[-max(1, min(limit, MAX_BLOCKS)) :]
     return {
@@ -127,13 +125,11 @@ def attest_member(
     """Attest that a member or applicant meets a membership criterion. An `until_ms` of 0 revokes it."""
     criteria = parameters.get_criteria(context.require_membership().roster.policy)
     if criterion not in criteria:
-        criterion_names = ", ".join(criteria) or "none so far"
-        raise InvalidInputError(
-            f"'{criterion}' is no criterion that the members have voted: there is {criterion_names}."
-        )
+        criterion_names = ", ".join(criteria) or "none"
+        raise InvalidInputError(f"Unknown criterion '{criterion}'. Adopted criteria: {criterion_names}.")
     subject_id = proposal_builder.resolve_member_or_applicant(tx, context, member)
     if subject_id == context.member_id:
-        raise InvalidInputError("Nobody can vouch for itself: ask another member.")
+        raise InvalidInputError("You cannot attest for yourself. Ask another member.")
     post_commit = governance_service.attest_member(tx, context, subject_id, criterion, until_ms, why)
     post_commit.merge(context.process_pending(tx))
     name = proposal_builder.get_display_name(tx, context, subject_id)

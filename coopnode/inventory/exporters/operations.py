@@ -42,7 +42,7 @@ def export_inventory(
         finally:
             partial_file.unlink(missing_ok=True)
     except OSError as error:
-        raise NodeError(f"{target} cannot be written: {error.strerror}. Name a file in a folder of yours.") from error
+        raise NodeError(f"Cannot write {target}: {error.strerror}. Choose a file in a writable directory.") from error
     return {"file": str(target), "format": export_format.name, "articles": len(listings)}, PostCommit()
 
 

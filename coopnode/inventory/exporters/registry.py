@@ -32,19 +32,17 @@ class ExportFormat:
 FORMATS: dict[str, ExportFormat] = {
     export_format.name: export_format
     for export_format in (
-        ExportFormat("csv", "a table for any spreadsheet", ".csv", "text/csv", native_csv.write_catalog),
+        ExportFormat("csv", "a table for spreadsheet programs", ".csv", "text/csv", native_csv.write_catalog),
         ExportFormat(
-            "ndjson", "one JSON object a line, for programs", ".ndjson", "application/x-ndjson", ndjson.write_catalog
+            "ndjson", "one JSON object per line, for programs", ".ndjson", "application/x-ndjson", ndjson.write_catalog
         ),
+        ExportFormat("google", "Google Merchant feed (RSS)", ".xml", "application/xml", google_merchant.write_xml),
         ExportFormat(
-            "google",
-            "Google Merchant and whoever reads its feeds",
-            ".xml",
-            "application/xml",
-            google_merchant.write_xml,
-        ),
-        ExportFormat(
-            "google-tsv", "the same as a table", ".tsv", "text/tab-separated-values", google_merchant.write_tsv
+            "google-tsv",
+            "Google Merchant feed (tab-separated)",
+            ".tsv",
+            "text/tab-separated-values",
+            google_merchant.write_tsv,
         ),
         ExportFormat("dfc", "food hubs (Data Food Consortium)", ".jsonld", "application/ld+json", dfc.write_catalog),
         ExportFormat("ubl", "purchasing systems (UBL 2.1 Catalogue)", ".ubl.xml", "application/xml", ubl.write_catalog),
@@ -63,6 +61,7 @@ def select_export_format(name: str, file: PurePath) -> ExportFormat:
     if export_format is None:
         choices = ", ".join(f"{candidate.name} ({candidate.extension})" for candidate in FORMATS.values())
         raise InvalidInputError(
-            f"It is not clear how to write {file.name}. Name a format, or let the file end like one: {choices}."
+            f"Cannot determine the export format for {file.name}. Specify a format or use its file extension: "
+            f"{choices}."
         )
     return export_format

@@ -26,7 +26,7 @@ def write_catalog(products: Iterable[ImportedListing], seller: ExportSeller) -> 
     remaining = iter(products)
     first = next(remaining, None)
     if first is None:
-        raise InvalidInputError("You have no article yet, and a UBL catalogue needs one.")
+        raise InvalidInputError("A UBL catalog needs at least one product, and you have none yet.")
     issued_at = datetime.fromtimestamp(seller.now_ms / 1000, UTC)
     yield (
         open_document("Catalogue")

@@ -77,7 +77,7 @@ def plan_feed_run(
     hold_reason = hold_reason or check_impact(impact, accepted)
     has_changes = summary["new"] or summary["changed"] or removed_listings
     warning = (
-        translatable("Some rows cannot be read: mend them in the source. The others are published.")
+        translatable("Some rows could not be read. Correct them in the source. The others were published.")
         if report.bad
         else ""
     )
@@ -109,7 +109,7 @@ def apply_feed_plan(
 ) -> PostCommit:
     """Publish the draft and apply the feed's policy to the `removed` records."""
     if tx.feeds.get(feed.name) is None:
-        raise NotFoundError("The feed was removed while it was read: nothing was changed.")
+        raise NotFoundError("The feed was removed during the run. Nothing was changed.")
     tx.feeds.release_records(feed.name, removed)
     tx.feeds.claim_draft(feed.name, is_incremental=source.shop_sync is not None and source.shop_sync.is_incremental)
     tx.feeds.set_remote_ids(feed.name, {} if source.shop_sync is None else source.shop_sync.remote_ids)
@@ -163,7 +163,7 @@ def _sku_from_key(key: bytes) -> bytes:
 def _check_bad_rows(report: ImportReport) -> str:
     """Return a reason if most rows are invalid, which suggests that the format has changed."""
     rows = report.imported + report.bad
-    return translatable(f"{report.bad} of {rows} rows cannot be read.") if report.bad * 2 > rows else ""
+    return translatable(f"{report.bad} of {rows} rows could not be read.") if report.bad * 2 > rows else ""
 
 
 def _compare_draft(

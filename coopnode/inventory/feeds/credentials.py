@@ -37,12 +37,10 @@ def encrypt_secrets(context: NodeContext, feed: FeedConfig, secrets: FeedSecrets
         return None
     parts = urlsplit(feed.address)
     if secrets.credentials and parts.scheme == "http" and not is_private_host(parts.hostname or ""):
-        raise InvalidInputError(
-            "Use an address that begins with https://: on the way to http:// anybody can read the credentials."
-        )
+        raise InvalidInputError("Use an https:// URL. Over http://, the credentials can be intercepted.")
     text = f"{secrets.credentials}\n{secrets.query}"
     if not (secrets.credentials + secrets.query).isprintable() or len(text.encode()) > MAX_BYTES:
-        raise InvalidInputError("These are no credentials: copy them again, without line breaks.")
+        raise InvalidInputError("The credentials are invalid. Copy them again without line breaks.")
     return keystore.encrypt_secret(context.keys, text.encode(), _associated_data(feed), context.env.random_bytes)
 
 
@@ -57,7 +55,7 @@ def decrypt_secrets(context: NodeContext, feed: FeedConfig, ciphertext: bytes | 
         return FeedSecrets(credentials, query)
     except keystore.SecretDecryptionError as error:
         raise FeedSourceError(
-            "The credentials were sealed with keys that this node has no more: enter them again."
+            "The credentials were encrypted with keys that this node no longer has. Enter them again."
         ) from error
 
 

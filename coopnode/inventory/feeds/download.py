@@ -145,7 +145,7 @@ async def _sync_shop(
 def check_unchanged(config: FeedConfig, fetched: FetchResult) -> None:
     """Raise FileStillChangingError if a local file changed while it was read."""
     if config.kind in LOCAL_KINDS and file_source.get_fingerprint(config) != fetched.checkpoint:
-        raise FileStillChangingError("The file has changed while it was read. Try again when it is whole.")
+        raise FileStillChangingError("The file changed while it was being read. Try again when it is complete.")
 
 
 async def ignore_batch(_: ProductBatch) -> None:

@@ -82,7 +82,7 @@ class FeedHttpClient:
             else:
                 await on_batch(step)
         steps.close()
-        raise FeedSourceError("The other side has no end of pages: something is wrong there.")
+        raise FeedSourceError("The source returned too many pages. Check the source system.")
 
     async def send_request(self, request: FeedRequest, *, allow_private: bool = True) -> FeedResponse:
         """Send a request and follow redirects."""
@@ -109,7 +109,7 @@ class FeedHttpClient:
                 )
             except AddressNotAllowedError as error:
                 raise FeedSourceError(
-                    "The address leads into the network of your node: add it on its machine."
+                    "This URL points to your node's private network. Add the feed on the node's machine instead."
                 ) from error
             except (aiohttp.ClientError, TimeoutError, OSError):
                 return FeedResponse(NO_RESPONSE)  # discard the error, which may contain the URL's secrets
@@ -120,8 +120,8 @@ class FeedHttpClient:
             if urlsplit(url).scheme not in ("http", "https"):
                 break
             if method != "GET":
-                raise FeedSourceError("The shop has moved: enter the address to which a browser is led.")
-        raise FeedSourceError("The address leads from one place to the next and never ends: enter the last one.")
+                raise FeedSourceError("The shop has moved. Enter the URL that a browser is redirected to.")
+        raise FeedSourceError("The URL redirects too many times. Enter the final URL.")
 
     def check_file_size(self, path: Path) -> None:
         """Raise FeedSourceError if a downloaded file exceeds the size limit."""
@@ -188,7 +188,7 @@ def _without_query(url: str, query: str) -> str:
 def _check_size(size: int, max_bytes: int) -> None:
     if size > max_bytes:
         raise FeedSourceError(
-            f"The other side has sent more than {max_bytes // MIB} MiB at once: something is wrong there."
+            f"The source sent more than {max_bytes // MIB} MiB in one response. Check the source system."
         )
 
 

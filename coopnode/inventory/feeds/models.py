@@ -89,19 +89,21 @@ def build_feed_config(
 ) -> FeedConfig:
     """Validate user input and return a feed configuration. Raises InvalidInputError."""
     if not _NAME.fullmatch(name):
-        raise InvalidInputError(f"'{name[:60]}' cannot be the name of a feed: use up to 40 of a-z, 0-9 and '-'.")
+        raise InvalidInputError(
+            f"'{name[:60]}' is not a valid feed name: use up to 40 characters from a-z, 0-9 and '-'."
+        )
     feed_kind = _resolve_kind(kind, address)
     if feed_kind in LOCAL_KINDS and not near:
-        raise InvalidInputError("Files are added on the machine of your node: `coopnode feed add` takes them.")
+        raise InvalidInputError("File feeds must be added on your node's machine with `coopnode feed add`.")
     interval_s = DEFAULT_INTERVAL_S[feed_kind] if every_s is None else every_s
     if not MIN_INTERVAL_S[feed_kind] <= interval_s <= MAX_INTERVAL_S:
         raise InvalidInputError(
-            f"A feed of this kind is asked every {MIN_INTERVAL_S[feed_kind]} to {MAX_INTERVAL_S} seconds, not "
-            f"{interval_s}."
+            f"The interval for this kind of feed must be {MIN_INTERVAL_S[feed_kind]} to {MAX_INTERVAL_S} "
+            f"seconds, not {interval_s}."
         )
     if missing not in set(MissingProductPolicy):
         raise InvalidInputError(
-            f"What becomes of missing articles is one of {', '.join(MissingProductPolicy)}, not '{missing[:40]}'."
+            f"The action for missing products must be one of {', '.join(MissingProductPolicy)}, not '{missing[:40]}'."
         )
     if currency and not re.fullmatch("[A-Z]{3}", currency):
         raise InvalidInputError(f"'{currency[:40]}' is not a currency code such as EUR.")
@@ -121,7 +123,7 @@ def build_feed_config(
 def _resolve_kind(kind: str, address: str) -> FeedKind:
     if kind:
         if kind not in set(FeedKind):
-            raise InvalidInputError(f"'{kind[:40]}' is not a kind of feed. There are: {', '.join(FeedKind)}.")
+            raise InvalidInputError(f"Unknown feed kind '{kind[:40]}'. Choose one of: {', '.join(FeedKind)}.")
         return FeedKind(kind)
     if address.startswith(("http://", "https://")):
         return FeedKind.URL
@@ -132,7 +134,7 @@ def _validate_address(kind: FeedKind, address: str) -> str:
     if kind in LOCAL_KINDS:
         path = Path(address)
         if not path.is_absolute():
-            raise InvalidInputError(f"Write the whole path of {address[:200]}: the node may run in another folder.")
+            raise InvalidInputError(f"Use an absolute path for {address[:200]}: the node may run in another directory.")
         return str(path)
     try:
         parts = urlsplit(address)
@@ -140,7 +142,9 @@ def _validate_address(kind: FeedKind, address: str) -> str:
     except ValueError:
         is_valid = False
     if not is_valid or any(char.isspace() for char in address):
-        raise InvalidInputError("Write the address of the shop or file as a browser shows it: https://shop.example.")
+        raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")
     if parts.username or parts.password:
-        raise InvalidInputError("Leave name and password out of the address: they are asked for, and kept sealed.")
+        raise InvalidInputError(
+            "Remove the user name and password from the URL. They are entered separately and stored encrypted."
+        )
     return address if kind is FeedKind.URL else address.rstrip("/")

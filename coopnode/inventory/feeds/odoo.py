@@ -66,7 +66,7 @@ class OdooConnector:
         """Read all saleable products, or those changed since `cursor`."""
         available_fields = yield from self._call("product.product", "fields_get", attributes=["type"])
         if not isinstance(available_fields, dict) or "lst_price" not in available_fields:
-            raise FeedSourceError("The credentials do not allow this: give them the right to read products and stock.")
+            raise FeedSourceError("The credentials lack permission. Grant them read access to products and stock.")
         field_names = [name for name in _PRODUCT_FIELDS if name in available_fields]
         current = yield from self._fetch_cursor(has_stock="free_qty" in available_fields)
         previous = checkpoints.parse_cursor(cursor)
@@ -244,7 +244,7 @@ class OdooConnector:
         except ParseError as error:
             return BadRow(product_id, str(error))
         if not listing.get("price_minor") and not _get_text(record, "default_code"):
-            return SkippedRow(product_id, "has neither price nor number: a product that nobody has finished")
+            return SkippedRow(product_id, "has no price and no internal reference")
         return ImportedListing(
             _get_text(record, "default_code") or f"odoo-{product_id}", listing, _parse_stock(record), product_id
         )

@@ -40,14 +40,12 @@ def add_feed(
         address, _, query = address.partition("?")
     config = models.build_feed_config(name, address, **options)
     if query and config.kind is not models.FeedKind.URL:
-        raise InvalidInputError("Write the address of the shop or file as a browser shows it: https://shop.example.")
+        raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")
     existing = tx.feeds.get(name)
     if existing is not None and not replaces:
-        raise InvalidInputError(
-            f"There is a feed '{name}' already. Choose another name, or change that one with --replace."
-        )
+        raise InvalidInputError(f"Feed '{name}' already exists. Choose another name, or update it with --replace.")
     if existing is None and len(tx.feeds.list_all()) >= MAX_FEEDS:
-        raise InvalidInputError(f"A node has at most {MAX_FEEDS} feeds.")
+        raise InvalidInputError(f"A node can have at most {MAX_FEEDS} feeds.")
     ciphertext = credentials.encrypt_secrets(context, config, FeedSecrets(secret, query))
     if (
         ciphertext is None
@@ -119,7 +117,7 @@ def _serialize_sale(sale: FeedSaleRow) -> Json:
 def _require_feed(tx: Transaction, name: str) -> FeedRow:
     row = tx.feeds.get(name)
     if row is None:
-        raise NotFoundError(f"There is no feed '{name}'. `coopnode feed list` shows them.")
+        raise NotFoundError(f"Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.")
     return row
 
 

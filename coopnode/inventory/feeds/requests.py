@@ -30,15 +30,13 @@ NO_RESPONSE = 0
 _RETRYABLE_STATUSES = frozenset({NO_RESPONSE, 408, 425, 429, 500, 502, 503, 504})
 
 _STATUS_MESSAGES = {
-    NO_RESPONSE: translatable("The other side does not answer: is it on, and its address right?"),
-    401: translatable("The other side does not accept the credentials: enter them again."),
-    403: translatable("The credentials do not allow this: give them the right to read products and stock."),
-    404: translatable("There is nothing at this address: check it."),
-    429: translatable("The other side is asked too much: ask it less often."),
+    NO_RESPONSE: translatable("The source is not responding. Check that it is online and that the URL is correct."),
+    401: translatable("The source rejected the credentials. Enter them again."),
+    403: translatable("The credentials lack permission. Grant them read access to products and stock."),
+    404: translatable("Nothing was found at this URL. Check that it is correct."),
+    429: translatable("The source is rate limiting requests. Increase the feed's interval."),
 }
-_UNEXPECTED_RESPONSE = translatable(
-    "The other side has answered in a form that is not known here: was it changed or upgraded?"
-)
+_UNEXPECTED_RESPONSE = translatable("The source sent an unexpected response. It may have been changed or upgraded.")
 
 
 class FeedSourceError(NodeError):
@@ -89,7 +87,7 @@ class FeedResponse:
         try:
             return json.loads(self.body)
         except (ValueError, RecursionError) as error:
-            raise FeedSourceError("The shop has answered with something else than data: check its address.") from error
+            raise FeedSourceError("The shop did not return the expected data. Check its URL.") from error
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +123,7 @@ def with_retries(steps: ConnectorSteps, now_ms: int = 0) -> ConnectorSteps:
             return str(stop.value or "")
         except (LookupError, TypeError, ValueError, AttributeError, ArithmeticError) as error:
             # Connectors assume the documented response shape; anything else ends up here.
-            log.debug("an answer of a shop could not be read", exc_info=True)
+            log.debug("Cannot parse a shop's response", exc_info=True)
             raise FeedSourceError(_UNEXPECTED_RESPONSE) from error
         response = yield step
         if not isinstance(step, FeedRequest):
@@ -152,7 +150,7 @@ def raise_for_status(response: FeedResponse) -> None:
     if response.status in _STATUS_MESSAGES:
         raise error_class(_STATUS_MESSAGES[response.status])
     raise error_class(
-        translatable(f"The other side has refused with status {response.status}: look into its own log, or try later.")
+        translatable(f"The source returned HTTP status {response.status}. Check its log, or try again later.")
     )
 
 

@@ -47,15 +47,15 @@ def check_impact(impact: FeedImpact, accepted: FeedImpact | None = None) -> str:
     if accepted is not None and impact.is_within(accepted):
         return ""
     if impact.before and not impact.read:
-        return translatable(f"The source is empty, and there were {impact.before} articles.")
+        return translatable(f"The source is empty, but it previously had {impact.before} products.")
     if _is_suspicious(impact.gone, impact.before):
-        return translatable(f"{impact.gone} of {impact.before} articles are missing at once.")
+        return translatable(f"{impact.gone} of {impact.before} products have disappeared at once.")
     if _is_suspicious(impact.cheaper, impact.priced):
-        return translatable(f"{impact.cheaper} of {impact.priced} prices have fallen to a tenth or less.")
+        return translatable(f"{impact.cheaper} of {impact.priced} prices have dropped by 90 % or more.")
     if _is_suspicious(impact.dearer, impact.priced):
         return translatable(f"{impact.dearer} of {impact.priced} prices have risen tenfold or more.")
     if impact.emptied == impact.stocked >= MIN_SOLD_OUT:
-        return translatable(f"All {impact.emptied} quantities have become zero at once.")
+        return translatable(f"All {impact.emptied} stock quantities have dropped to zero at once.")
     return ""
 
 

@@ -100,9 +100,11 @@ class SalesWriteback:
             except NodeError as error:
                 result = _schedule_retry(sale, now_ms, str(error))
             except Exception:  # one failure must not block the following sales
-                log.exception("telling of the sale %s failed", sale.name)
+                log.exception("Write-back of sale %s failed", sale.name)
                 result = _schedule_retry(
-                    sale, now_ms, translatable("This sale could not be told: the node's log says why.")
+                    sale,
+                    now_ms,
+                    translatable("This sale could not be sent to the source system. See the node's log for details."),
                 )
             await self._save_result(result)
 
@@ -114,7 +116,9 @@ class SalesWriteback:
         config = None if row is None else models.parse_feed_config(row.settings)
         now_ms = context.env.now_ms()
         if row is None or config is None or config.kind in FILE_KINDS:
-            message = translatable("A file takes nothing back: enter the sale in the program that writes it.")
+            message = translatable(
+                "Sales cannot be written back to a file. Enter the sale in the program that creates it."
+            )
             return replace(sale, status=FeedSaleStatus.ABANDONED, settled_ms=now_ms, last_error=message)
         # A product that was deleted and recreated in the shop has a new ID.
         remote_id = origin[1] if origin is not None and origin[0] == sale.feed else sale.remote_id

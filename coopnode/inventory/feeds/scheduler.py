@@ -73,7 +73,7 @@ class FeedScheduler:
                 try:
                     wait_s = await self.poll()
                 except Exception:  # a feed error must not stop the node
-                    log.exception("looking after the feeds failed")
+                    log.exception("Feed scheduling failed")
                     wait_s = MAX_POLL_INTERVAL_S
                 try:
                     async with asyncio.timeout(wait_s):
@@ -130,9 +130,9 @@ class FeedScheduler:
             except (FileStillChangingError, import_pipeline.ImportInProgressError):
                 self._requested_runs[name] = trigger, accept  # retry the requested run at the next poll
             except NodeError as error:
-                log.info("the feed %s could not be read: %s", name, error)
+                log.info("Cannot read feed %s: %s", name, error)
             except Exception:  # a feed error must not stop the node
-                log.exception("the feed %s failed", name)
+                log.exception("Feed %s failed", name)
 
         def on_done(_: asyncio.Task[None]) -> None:
             del self._runs[name]
@@ -180,7 +180,7 @@ class FeedScheduler:
         async with self._feed_locks[name]:
             row = await self._host.read(lambda tx: tx.feeds.get(name))
             if row is None:
-                raise NotFoundError(f"There is no feed '{name}'. `coopnode feed list` shows them.")
+                raise NotFoundError(f"Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.")
             accepted = (
                 FeedImpact(**json.loads(row.pending_confirmation)) if accept and row.pending_confirmation else None
             )

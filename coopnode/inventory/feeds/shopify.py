@@ -145,7 +145,7 @@ class ShopifyConnector:
         errors = response["inventoryAdjustQuantities"]["userErrors"]
         if errors:
             raise FeedSourceError(
-                "The shop has refused the change: may these credentials write its stock (write_inventory)?"
+                "The shop rejected the stock change. Check that the credentials have the write_inventory scope."
             )
         level = yield from self._fetch_inventory_level(token, item_id, main_location_id, location)
         return "" if level is None else str(_available_quantity(level))
@@ -207,7 +207,7 @@ class ShopifyConnector:
             if _location_name(candidate, main_location_id) == location:
                 level: Json = candidate
                 return level
-        raise FeedSourceError(f"The shop has no stock of this at the place '{location or 'main'}'.")
+        raise FeedSourceError(f"The shop does not stock this product at location '{location or 'main'}'.")
 
     def _get_access_token(self) -> Generator[ConnectorStep, FeedResponse | None, str]:
         """Return the access token. An app's token is valid for a day (client credentials grant)."""
@@ -259,15 +259,13 @@ class ShopifyConnector:
             if "MAX_COST_EXCEEDED" in codes and allow_cost_exceeded:
                 return {}, response
             if "ACCESS_DENIED" in codes:
-                raise FeedSourceError(
-                    "The credentials do not allow this: give them the right to read products and stock."
-                )
+                raise FeedSourceError("The credentials lack permission. Grant them read access to products and stock.")
             if codes or payload.get("errors") or not payload.get("data"):
-                raise FeedSourceError("The shop has not understood the question: is this the newest coopnode?")
+                raise FeedSourceError("The shop rejected the query. Check that coopnode is up to date.")
             if wait_s:
                 yield FeedDelay(wait_s)  # the next query will cost about the same
             return payload["data"], response
-        raise FeedSourceError("The other side is asked too much: ask it less often.")
+        raise FeedSourceError("The source is rate limiting requests. Increase the feed's interval.")
 
     def _parse_variant(self, variant: Json, currency: str, main_location_id: str) -> RowResult:
         row = _to_export_row(variant)

@@ -55,9 +55,7 @@ class ProductValidator:
     def _validate(self, listing: ImportedListing, remote_id: str) -> bool:
         first = self._product_by_sku.get(listing.sku)
         if first is not None:
-            self._add_error(
-                remote_id, f"product {listing.row}: the sku '{listing.sku}' is already that of product {first}"
-            )
+            self._add_error(remote_id, f"product {listing.row}: SKU '{listing.sku}' is already used by product {first}")
             return False
         try:
             listing.encode_records(0)

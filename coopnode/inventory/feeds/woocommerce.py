@@ -108,7 +108,7 @@ class WooCommerceConnector:
         if quantity == previous:  # this shop does not support `inventory_delta`
             quantity = yield from self._update_product(path, {"stock_quantity": float(previous + change)})
         if quantity != previous + change:
-            yield ProductBatch(remark=translatable("Somebody has changed this stock in the shop at the same moment."))
+            yield ProductBatch(remark=translatable("The stock was changed in the shop at the same time."))
         return _format_quantity(quantity)
 
     # Reading
@@ -284,7 +284,7 @@ class WooCommerceConnector:
 def _parse_list(response: FeedResponse) -> list[Json]:
     data = response.json()
     if not isinstance(data, list) or not all(isinstance(item, dict) and "id" in item for item in data):
-        raise FeedSourceError("The shop has answered with something else than data: check its address.")
+        raise FeedSourceError("The shop did not return the expected data. Check its URL.")
     return data
 
 

@@ -31,9 +31,9 @@ _STREAMABLE_COMPRESSION = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
 _MAX_NAME_CHARS = 60
 """File systems allow 255 bytes."""
 _DOCUMENT_PREFIXES = {
-    "word/": "is a text document, not a list of articles: copy its table into a spreadsheet",
-    "ppt/": "is a presentation, not a list of articles",
-    "Index/": "is a document of Numbers: export it as CSV or for Excel",
+    "word/": "is a text document, not a product list. Copy its table into a spreadsheet",
+    "ppt/": "is a presentation, not a product list",
+    "Index/": "is an Apple Numbers document. Export it as CSV or Excel",
 }
 _IGNORED_SUFFIXES = (".jpg", ".jpeg", ".png", ".gif", ".webp", ".svg", ".pdf", ".txt~", ".ds_store", ".html", ".htm")
 
@@ -95,12 +95,14 @@ def _extract_zip(path: Path, directory: Path) -> Iterator[Path]:
         members = [info for info in archive.infolist() if _may_be_table(info)]
         if len(members) > MAX_FILES:
             raise UnreadableFileError(
-                f"{path.name} has {len(members)} files in it: unpack it, and import the one you need."
+                f"{path.name} contains {len(members)} files. Extract it and import the one you need."
             )
         remaining_bytes = MAX_UNPACKED_BYTES
         for member in members:
             if member.compress_type not in _STREAMABLE_COMPRESSION:
-                raise UnreadableFileError(f"{path.name} is packed in an unusual way: unpack it, and import the table.")
+                raise UnreadableFileError(
+                    f"{path.name} uses an unsupported compression method. Extract it and import the table."
+                )
             if not 0 <= member.header_offset < path.stat().st_size:
                 raise zipfile.BadZipFile(member.filename)
             target = _unique_path(directory, Path(member.filename).name[-_MAX_NAME_CHARS:])
@@ -134,7 +136,7 @@ def _copy_limited(stream: IO[bytes] | gzip.GzipFile, target: Path, max_bytes: in
             size += len(block)
             if size > max_bytes:
                 raise UnreadableFileError(
-                    f"{target.name} is too large to be unpacked here: unpack it, and import the table."
+                    f"{target.name} is too large to extract. Extract it yourself and import the table."
                 )
             file.write(block)
     return size
@@ -145,9 +147,9 @@ def _translate_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, gzip.BadGzipFile, UnicodeError) as error:
-        raise UnreadableFileError(f"{path.name} is damaged: get it again.") from error
+        raise UnreadableFileError(f"{path.name} is damaged. Download or export it again.") from error
     except RuntimeError as error:  # raised by zipfile for encrypted members
-        raise UnreadableFileError(f"{path.name} is protected by a password: save it without one.") from error
+        raise UnreadableFileError(f"{path.name} is password-protected. Save it without a password.") from error
 
 
 def _delete_extracted(name: str) -> None:

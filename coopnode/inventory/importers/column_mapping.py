@@ -25,33 +25,33 @@ IGNORED = ""
 ATTRIBUTE_FIELD = "attribute"
 """The field of a column that becomes an attribute named after the column."""
 FIELD_LABELS: dict[str, str] = {
-    "sku": "Article number",
-    "title": "Name",
+    "sku": "SKU",
+    "title": "Product name",
     "text": "Description",
     "price": "Price",
     "currency": "Currency",
-    "quantity": "How many there are",
-    "available": "In stock: yes or no",
-    "location": "Where it lies",
+    "quantity": "Stock quantity",
+    "available": "In stock (yes/no)",
+    "location": "Location",
     "gtin": "Barcode (GTIN, EAN)",
     "category": "Category",
     "brand": "Brand",
-    "mpn": "Maker's number",
+    "mpn": "MPN",
     "unit": "Unit",
-    "pack": "Content of a pack",
-    "minimum": "Least order",
+    "pack": "Pack size",
+    "minimum": "Minimum order",
     "tax_percent": "Tax rate",
-    "tax_included": "Price with tax: yes or no",
+    "tax_included": "Price includes tax (yes/no)",
     "weight_g": "Weight in grams",
     "tags": "Tags",
-    "picture_urls": "Picture addresses",
-    "url": "Web page",
+    "picture_urls": "Image URLs",
+    "url": "Product URL",
     "language": "Language",
     "variant_of": "Variant of",
-    "price_steps": "Prices by quantity",
-    "attributes": "Several properties",
-    "picture_hashes": "Pictures at this node",
-    ATTRIBUTE_FIELD: "Property",
+    "price_steps": "Price tiers",
+    "attributes": "Attributes",
+    "picture_hashes": "Uploaded images",
+    ATTRIBUTE_FIELD: "Attribute",
 }
 """The fields that a column can map to, with the labels shown to sellers."""
 _HEADER_KEYWORDS = {
@@ -91,18 +91,18 @@ _MAX_EXAMPLES = 3
 class MappingReason(StrEnum):
     """The reason for a suggested mapping."""
 
-    USER_CHOICE = "you said so"
-    NAME = "by its name"
-    PART_OF_NAME = "by a word in its name"
-    BARCODES = "its cells are barcodes with a right check digit"
-    PICTURES = "its cells are addresses of pictures"
-    LINKS = "its cells are web addresses"
-    MONEY = "its cells are amounts with two decimals"
-    COUNTS = "its cells are numbers"
-    UNIQUE = "it is different in every row"
-    SHORT_TEXT = "its cells are short texts that differ"
-    LONG_TEXT = "its cells are long texts"
-    UNKNOWN = "nothing says what it is"
+    USER_CHOICE = "selected by you"
+    NAME = "the column name matches"
+    PART_OF_NAME = "a word in the column name matches"
+    BARCODES = "the values are valid barcodes"
+    PICTURES = "the values are image URLs"
+    LINKS = "the values are URLs"
+    MONEY = "the values are amounts with two decimals"
+    COUNTS = "the values are numbers"
+    UNIQUE = "the values are unique"
+    SHORT_TEXT = "the values are short, distinct texts"
+    LONG_TEXT = "the values are long texts"
+    UNKNOWN = "not recognized"
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,11 +147,11 @@ def validate_mapping(mapping: ColumnMapping) -> None:
     fields = [field for field in mapping.values() if field not in (IGNORED, ATTRIBUTE_FIELD)]
     for field in fields:
         if field not in FIELD_LABELS:
-            raise ParseError(f"'{field[:40]}' is nothing that a column can be")
+            raise ParseError(f"'{field[:40]}' is not a known field")
         if fields.count(field) > 1:
-            raise ParseError(f"two columns are called '{FIELD_LABELS[field]}': choose one of them")
+            raise ParseError(f"two columns are mapped to '{FIELD_LABELS[field]}': choose one of them")
     if "title" not in fields and not native_csv.is_stock_only(frozenset(fields)):
-        raise ParseError("one column must be the name of the article")
+        raise ParseError("one column must be mapped to the product name")
 
 
 def apply_mapping(table: TableSource, mapping: ColumnMapping) -> TableSource:

@@ -32,7 +32,7 @@ DELIMITERS = ",;\t|"
 _CONTROL_BYTES = bytes(byte for byte in range(32) if byte not in b"\t\r\n\f")
 _BLOCK_BYTES = 1 << 20
 _SAMPLE_CHARS = 65_536
-_EXPORT_HINT = "open it in the program it comes from and export or save it as CSV"
+_EXPORT_HINT = "open it in the original program and export it as CSV"
 
 
 @dataclass(frozen=True)
@@ -88,7 +88,7 @@ def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTa
         if fallback is None:
             break
     if fallback is None:
-        raise UnreadableFileError(f"{path.name} is empty: export it again, with a header row and your articles.")
+        raise UnreadableFileError(f"{path.name} is empty. Export it again with a header row and your products.")
     return fallback
 
 
@@ -124,7 +124,7 @@ def _score_delimiter(sample: str, delimiter: str) -> tuple[int, int]:
 def _describe_csv_error(error: csv.Error, first_line: int, last_line: int) -> str:
     if "field larger" in str(error):
         return (
-            f"lines {first_line} to {last_line} are one text of more than {csv.field_size_limit()} characters; "
-            "a quotation mark is probably not closed"
+            f"lines {first_line} to {last_line} form one field of more than {csv.field_size_limit()} "
+            "characters; a closing quotation mark is probably missing"
         )
-    return f"is not proper CSV ({error})"
+    return f"is not valid CSV ({error})"

@@ -23,25 +23,25 @@ _HEAD_BYTES = 65_536
 _SPREADSHEET_MAGIC = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 """ZIP (xlsx, ods) and OLE2 (xls)."""
 _UNSUPPORTED_MAGIC: tuple[tuple[bytes, str], ...] = (
-    (b"%PDF", "is a PDF document, not a list of articles"),
-    (b"SQLite format 3", "is a database, not a list of articles"),
-    (b"7z\xbc\xaf", "is an archive (7z): unpack it first"),
-    (b"Rar!", "is an archive (rar): unpack it first"),
-    (b"\x89PNG", "is a picture, not a list of articles"),
-    (b"\xff\xd8\xff", "is a picture, not a list of articles"),
+    (b"%PDF", "is a PDF document, not a product list"),
+    (b"SQLite format 3", "is a database, not a product list"),
+    (b"7z\xbc\xaf", "is a 7z archive and must be extracted first"),
+    (b"Rar!", "is a RAR archive and must be extracted first"),
+    (b"\x89PNG", "is an image, not a product list"),
+    (b"\xff\xd8\xff", "is an image, not a product list"),
 )
-_EXPORT_HINT = "open it in the program it comes from and export or save it as CSV"
+_EXPORT_HINT = "open it in the original program and export it as CSV"
 
 
 def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: bool = True) -> ImportSource:
     """Open a file with the reader for its type. Raises UnreadableFileError."""
     try:
         if path.is_dir():
-            raise UnreadableFileError(f"{path.name} is a folder: name the file in it.")
+            raise UnreadableFileError(f"{path.name} is a directory. Specify a file in it.")
         head = _read_head(path)
         start = _strip_preamble(head)
         if not start:
-            raise UnreadableFileError(f"{path.name} is empty: export it again, with a header row and your articles.")
+            raise UnreadableFileError(f"{path.name} is empty. Export it again with a header row and your products.")
         for magic, problem in _UNSUPPORTED_MAGIC:
             if head.startswith(magic):
                 raise UnreadableFileError(f"{path.name} {problem}: {_EXPORT_HINT}.")
@@ -59,17 +59,17 @@ def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: 
             return open_json(path)
         return open_csv(path, head, is_known_header)
     except FileNotFoundError as error:
-        raise UnreadableFileError(f"There is no file {path}: check its name and folder.") from error
+        raise UnreadableFileError(f"File {path} does not exist. Check the path.") from error
     except OSError as error:
-        raise UnreadableFileError(f"{path.name} cannot be opened ({error.strerror}): check its permissions.") from error
+        raise UnreadableFileError(f"Cannot open {path.name} ({error.strerror}). Check its permissions.") from error
 
 
 def _open_archive(path: Path, head: bytes, is_known_header: HeaderPredicate, *, allow_archive: bool) -> ImportSource:
     if not allow_archive:
-        raise UnreadableFileError(f"{path.name} is an archive within an archive: unpack it first.")
+        raise UnreadableFileError(f"{path.name} is a nested archive. Extract it first.")
     members = archives.extract_tables(path, head)
     if not members:
-        raise UnreadableFileError(f"There is no table in {path.name}: export it again.")
+        raise UnreadableFileError(f"{path.name} contains no table. Export it again.")
     if len(members) == 1:
         return open_source(members[0], is_known_header, allow_archive=False)
     sources = [open_source(member, is_known_header, allow_archive=False) for member in members]
@@ -79,7 +79,7 @@ def _open_archive(path: Path, head: bytes, is_known_header: HeaderPredicate, *, 
 
 def _reject_multiple_files(path: Path, members: list[Path]) -> NoReturn:
     names = ", ".join(member.name for member in members)
-    raise UnreadableFileError(f"{path.name} has several files in it ({names}): unpack it, and import the one you need.")
+    raise UnreadableFileError(f"{path.name} contains several files ({names}). Extract it and import the one you need.")
 
 
 def estimate_row_count(path: Path) -> int | None:

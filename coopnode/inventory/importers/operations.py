@@ -51,7 +51,7 @@ def add_import_rows(
                 records.check_collection(collection)
                 records.decode_record(collection, key, value)
             except ProtocolError as error:
-                raise InvalidInputError(f"Record {row} cannot be taken: {error.detail}.") from error
+                raise InvalidInputError(f"Record {row} is invalid: {error.detail}.") from error
     own_records.check_disk_quota(context)
     tx.pending_edits.add_to_draft(rows)
     return {"rows": len(rows)}, PostCommit()

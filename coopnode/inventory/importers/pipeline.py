@@ -121,9 +121,7 @@ def acquire_import_lock(data_dir: DataDirectory) -> DirectoryLock:
         return DirectoryLock(data_dir.path / "import.lock")
     except NodeError as error:
         if isinstance(error.__cause__, BlockingIOError):
-            raise ImportInProgressError(
-                "Another import into this node is under way: wait until it has ended."
-            ) from error
+            raise ImportInProgressError("Another import is in progress. Wait until it has finished.") from error
         raise
 
 
@@ -171,7 +169,7 @@ def _read_sidecar(path: Path) -> Mapping[str, str]:
     except FileNotFoundError:
         return {}
     except (OSError, ValueError, RecursionError) as error:
-        raise InvalidInputError(f"{path.name} cannot be read: {error}.") from error
+        raise InvalidInputError(f"Cannot read {path.name}: {error}.") from error
     mapping = {" ".join(str(column).split()).casefold(): str(field) for column, field in data.items()}
     try:
         validate_mapping(mapping)

@@ -47,7 +47,7 @@ def build_pricing(
             currency_exponent(currency),
             float(next(iter(tiers.values()))) / 10 ** currency_exponent(currency),
         )
-        raise ParseError(f"'{unit_price:g}' has more than {places} decimals, which {currency} does not have")
+        raise ParseError(f"'{unit_price:g}' has too many decimals: {currency} allows {places}")
     pricing: dict[str, Any] = {}
     if content_quantity * pack_size != 1:
         pricing["pack_milli"] = int(content_quantity * pack_size * 1000)

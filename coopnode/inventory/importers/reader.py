@@ -113,7 +113,7 @@ def open_table(path: Path, lookup_mapping: MappingLookup = lambda _: None) -> Ta
     """Open a file for column mapping. Raises UnreadableFileError if it is not a table."""
     source = _open_file(path, lookup_mapping)
     if not isinstance(source, TableSource):
-        raise UnreadableFileError(f"{path.name} is not a table: there are no columns to choose.")
+        raise UnreadableFileError(f"{path.name} is not a table, so it has no columns to map.")
     return source
 
 
@@ -149,17 +149,17 @@ def _detect_format(source: ImportSource) -> ImportFormat:
     if isinstance(source, ArchiveSource):
         names = ", ".join(table.path.name for table in source.tables)
         raise UnreadableFileError(
-            f"{source.path.name} has several files in it ({names}): unpack it, and import the one you need."
+            f"{source.path.name} contains several files ({names}). Extract it and import the one you need."
         )
     if not isinstance(source, TableSource):
         supported = ", ".join(
             candidate.description for candidate in FORMATS.values() if isinstance(source, candidate.source_type)
         )
-        raise UnreadableFileError(f"{source.path.name} is none of the kinds of file that are known here: {supported}.")
+        raise UnreadableFileError(f"{source.path.name} is not in a supported format. Supported formats: {supported}.")
     prestashop.reject_variants_only(source)
     raise UnknownColumnsError(
-        f"{source.path.name} has no header row that is known here. Its first row says: {format_columns(source)}. "
-        f"Say which column is what (--map), or name them yourself: {', '.join(native_csv.REQUIRED_FIELDS)}, price, quantity."
+        f"{source.path.name} has no recognized header row. Its first row is: {format_columns(source)}. Map the "
+        f"columns (--map), or name them {', '.join(native_csv.REQUIRED_FIELDS)}, price, quantity."
     )
 
 
@@ -171,20 +171,20 @@ def _check_unmapped_price(source: ImportSource) -> None:
         for suggestion in suggest_mapping(source):
             if suggestion.field == "price":
                 raise UnknownColumnsError(
-                    f"In {source.path.name} the column '{suggestion.name[:40]}' may be the price: "
-                    "call it 'price', or say which column is what (--map)."
+                    f"Column '{suggestion.name[:40]}' in {source.path.name} may be the price. Rename it to "
+                    "'price' or map the columns (--map)."
                 )
 
 
 def _require_format(format_name: str, source: ImportSource) -> ImportFormat:
     import_format = FORMATS.get(format_name)
     if import_format is None:
-        raise UnreadableFileError(f"'{format_name}' is not a format: choose auto, {', '.join(FORMATS)}.")
+        raise UnreadableFileError(f"Unknown format '{format_name}'. Choose one of: auto, {', '.join(FORMATS)}.")
     if not isinstance(source, import_format.source_type) or not import_format.matches(source.names):
         columns = format_columns(source) if isinstance(source, TableSource) else ", ".join(sorted(source.names)[:12])
         raise UnreadableFileError(
-            f"{source.path.name} is not a {import_format.description}: its columns are {columns}, "
-            f"needed are {', '.join(import_format.required_fields)}."
+            f"{source.path.name} is not a valid {import_format.description}. Found columns: {columns}. "
+            f"Required: {', '.join(import_format.required_fields)}."
         )
     return import_format
 
@@ -207,13 +207,13 @@ def _validate_row(
     key = item.sku if isinstance(item, ImportedListing) else f"{item.sku}\0{item.stock[0].location}"
     first_row = rows_by_sku.get(key)
     if first_row is not None:
-        cause = f"the sku '{item.sku}' of {format_row_position(item.row, item.line)} is already that of row {first_row}"
+        cause = f"SKU '{item.sku}' in {format_row_position(item.row, item.line)} is already used in row {first_row}"
         return BadRow(item.row, cause, item.line)
     try:
         item.encode_records(updated_at_ms)
     except ProtocolError as error:
         return BadRow(item.row, error.detail, item.line)
     except InternalError:  # caused by the input: NDJSON passes unknown fields through unchanged
-        return BadRow(item.row, "holds a value that no record can, such as a fraction or a huge number", item.line)
+        return BadRow(item.row, "contains an unsupported value, such as a fraction or a very large number", item.line)
     rows_by_sku.add(key, item.row)
     return item

@@ -78,16 +78,16 @@ def open_sheet(path: Path, is_known_header: HeaderPredicate) -> SpreadsheetTable
 
 def _raise_unreadable(path: Path, exit_code: int) -> NoReturn:
     if exit_code == WorkerExitCode.OK:
-        raise UnreadableFileError(f"{path.name} is empty: export it again, with a header row and your articles.")
+        raise UnreadableFileError(f"{path.name} is empty. Export it again with a header row and your products.")
     if exit_code == WorkerExitCode.PROTECTED:
-        raise UnreadableFileError(f"{path.name} is protected by a password: save it without one.")
+        raise UnreadableFileError(f"{path.name} is password-protected. Save it without a password.")
     if exit_code == WorkerExitCode.TOO_LARGE:
         raise UnreadableFileError(
-            f"{path.name} is too large for a spreadsheet: save it as CSV, which may have any size."
+            f"{path.name} is too large for a spreadsheet import. Save it as CSV, which has no size limit."
         )
     if exit_code == WorkerExitCode.DISK_FULL:
-        raise UnreadableFileError(f"{path.name} cannot be unpacked: free some space for temporary files.")
-    raise UnreadableFileError(f"{path.name} is a spreadsheet that cannot be read: save it anew, or as CSV.")
+        raise UnreadableFileError(f"Cannot extract {path.name}. Free some disk space for temporary files.")
+    raise UnreadableFileError(f"Cannot read the spreadsheet {path.name}. Save it again, or export it as CSV.")
 
 
 def _extract_sheets(path: Path, directory: Path) -> int:

@@ -133,17 +133,17 @@ class TableSource(ABC):
     def _validate_cells(self, cells: list[str], line_breaks: int) -> str:
         expected, actual = len(self.columns), len(cells)
         if actual < expected:
-            hint = "; perhaps a quotation mark is not closed" if line_breaks else ""
-            return f"has {actual} columns where the header has {expected}{hint}"
+            hint = "; a closing quotation mark may be missing" if line_breaks else ""
+            return f"has {actual} columns but the header has {expected}{hint}"
         if any(cells[expected:]):
             return (
-                f"has {actual} columns where the header has {expected}; perhaps a text with a separator is not quoted"
+                f"has {actual} columns but the header has {expected}; a value containing the delimiter may be unquoted"
             )
         for cell in cells:
             if not cell.isascii() and "\ufffd" in cell:
-                return "holds a character that cannot be read; save the file as UTF-8"
+                return "contains an invalid character; save the file as UTF-8"
             if "\0" in cell:
-                return "holds a NUL character; the file may be damaged"
+                return "contains a NUL character; the file may be damaged"
         return ""
 
 

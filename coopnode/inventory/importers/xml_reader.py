@@ -95,14 +95,14 @@ def open_xml(path: Path) -> XmlSource:
     except expat.ExpatError as error:
         if not reader.names:
             raise UnreadableFileError(
-                f"{path.name} is not proper XML (line {error.lineno}): export it again."
+                f"{path.name} is not valid XML (line {error.lineno}). Export it again."
             ) from error
     except (LookupError, ValueError) as error:
-        raise UnreadableFileError(f"{path.name} is in an encoding that is not known here: save it as UTF-8.") from error
+        raise UnreadableFileError(f"{path.name} uses an unsupported encoding. Save it as UTF-8.") from error
     root = next(iter(reader.names), "")
     if root.casefold() == "html":
         raise UnreadableFileError(
-            f"{path.name} is a web page, not a list of articles: open it in a spreadsheet, and save it from there."
+            f"{path.name} is a web page, not a product list. Open it in a spreadsheet program and save it from there."
         )
     return XmlSource(path, root, frozenset(reader.names))
 
@@ -148,8 +148,7 @@ class _StreamingParser:
 
     def _reject_entity_declaration(self, *_args: object) -> None:
         raise UnreadableFileError(
-            f"{self._path.name} defines entities of its own, which can hide other files or fill the memory: "
-            "export it again without them."
+            f"{self._path.name} declares XML entities, which are a security risk. Export it again without them."
         )
 
     def _handle_skipped_entity(self, name: str, is_parameter: bool) -> None:
@@ -212,7 +211,7 @@ class _StreamingParser:
         return short
 
     def _size_limit_error(self) -> UnreadableFileError:
-        return UnreadableFileError(f"{self._path.name} has an article that is too large to be one: export it again.")
+        return UnreadableFileError(f"{self._path.name} contains a product entry that is too large. Export it again.")
 
 
 def _ignore_external_entity(*_args: object) -> int:
@@ -221,4 +220,4 @@ def _ignore_external_entity(*_args: object) -> int:
 
 
 def _describe_xml_error(error: expat.ExpatError) -> str:
-    return f"the XML breaks off here ({expat.ErrorString(error.code)})"
+    return f"the XML is malformed or truncated here ({expat.ErrorString(error.code)})"

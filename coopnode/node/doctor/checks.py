@@ -40,17 +40,17 @@ TABLE_LABELS = {
     "letter": "letters",
     "outgoing": "letters",
     "receipt": "receipts",
-    "mail_key": "keys for letters",
+    "mail_key": "message keys",
     "trade": "orders",
-    "item": "signed words of the members",
-    "page": "the minute book",
+    "item": "members' signed items",
+    "page": "the chain",
     "room_entry": "goal rooms",
     "chunk": "catalogues",
     "chunk_entries": "catalogues",
     "chunk_body": "catalogues",
     "recent": "catalogues",
-    "pending": "articles that wait to be published",
-    "archive": "the archive of votes",
+    "pending": "unpublished listings",
+    "archive": "the vote archive",
 }
 """Table -> user-facing label. Unlisted tables are reported as "other data"."""
 REPAIR_ADVICE = "Stop the node and run `coopnode doctor --repair`."
@@ -99,43 +99,41 @@ def run_checks(
         except StorageError as error:
             is_newer = "newer version" in str(error)
             is_repairable = not (is_newer or database_url)
-            message = f"{data_dir.database} cannot be read at all." if is_repairable else str(error)
+            message = f"The database {data_dir.database} is unreadable." if is_repairable else str(error)
             results.append(
                 error_result("database", message, REPAIR_ADVICE if is_repairable else "", is_repairable=is_repairable)
             )
     elif data_dir.high_water.exists():
-        message = f"The database {data_dir.database} is gone, though this node has published before."
+        message = f"The database {data_dir.database} is missing, but this node has published before."
         advice = (
-            "Put your backup of it in its place. Without one, ask a member for an invitation and run "
-            "`coopnode coop join INVITATION`: the others know you, and give back what they have."
+            "Restore it from a backup. If you have none, ask a member for an invitation and run `coopnode "
+            "coop join INVITATION` to recover your data from the other members."
         )
         results.append(error_result("database", message, advice))
     else:
-        results.append(note_result("database", "There is no database yet.", "It is made when the node first runs."))
+        results.append(note_result("database", "There is no database yet.", "It is created when the node first runs."))
     results += _check_search_index(data_dir)
     return DoctorReport(tuple(results), keys, tuple(urls))
 
 
 def _check_directory(data_dir: DataDirectory) -> Iterator[CheckResult]:
     if not os.access(data_dir.path, os.W_OK):
-        advice = "Check who owns it, and whether its disk is mounted read-only."
-        yield error_result("folder", f"Nothing can be written to {data_dir.path}.", advice)
+        advice = "Check its owner and whether the disk is mounted read-only."
+        yield error_result("folder", f"{data_dir.path} is not writable.", advice)
     free_mb = data_dir.get_free_bytes() // 1_000_000
     if free_mb < MIN_FREE_MB:
-        message = f"The disk has room for only {free_mb:,} MB more."
-        yield error_result(
-            "disk", message, "Delete or move what you do not need on it; the node then goes on by itself."
-        )
+        message = f"Only {free_mb:,} MB of disk space is free."
+        yield error_result("disk", message, "Free some disk space. The node will resume automatically.")
     else:
-        yield ok_result("disk", f"The disk has room for {free_mb:,} MB more.")
+        yield ok_result("disk", f"{free_mb:,} MB of disk space is free.")
 
 
 def _check_settings(data_dir: DataDirectory) -> CheckResult:
     try:
         config.load_config(data_dir.config)
     except NodeError as error:
-        return error_result("settings", str(error), f"Correct {data_dir.config}, and start the node again.")
-    return ok_result("settings", "The settings can be read.")
+        return error_result("settings", str(error), f"Correct {data_dir.config} and restart the node.")
+    return ok_result("settings", "The settings are valid.")
 
 
 def _get_database_url(data_dir: DataDirectory) -> str:
@@ -148,28 +146,31 @@ def _get_database_url(data_dir: DataDirectory) -> str:
 def _check_keys(data_dir: DataDirectory, passphrase: str | None) -> tuple[MemberKeys | None, CheckResult]:
     """Check the key file and return the keys if they can be loaded."""
     if not data_dir.keys.exists():
-        message = f"The key file {data_dir.keys} is gone."
+        message = f"The key file {data_dir.keys} is missing."
         return None, error_result(
-            "keys", message, "Put your backup of it in its place; `coopnode key regain` helps without one."
+            "keys", message, "Restore it from a backup. If you have none, use `coopnode key regain`."
         )
     try:
         keys = keystore.load_keys(data_dir.keys, passphrase)
     except WrongPassphraseError as error:
         if passphrase is None:
             return None, ok_result(
-                "keys", "The key file is sealed; with its passphrase the doctor looks inside as well."
+                "keys", "The key file is encrypted. Provide its passphrase to check the contents too."
             )
-        return None, error_result("keys", str(error), "Give the right passphrase.")
+        return None, error_result("keys", str(error), "Provide the correct passphrase.")
     except NodeError as error:
-        advice = "Without a backup, `coopnode key regain` in a new folder lets the members vote for a new key."
+        advice = (
+            "If you have no backup, run `coopnode key regain` in a new data directory so that the members "
+            "can vote for a new key."
+        )
         return None, error_result("keys", str(error), advice)
     if _is_key_file_exposed(data_dir):
         advice = (
-            f"Take that right away: `chmod 700 {data_dir.path}`. If one of them may have read it, replace the keys: "
-            "`coopnode key rotate`."
+            f"Restrict access with `chmod 700 {data_dir.path}`. If another user may have read it, replace the "
+            "keys with `coopnode key rotate`."
         )
-        return keys, error_result("keys", "Other accounts of this machine can read the key file.", advice)
-    return keys, ok_result("keys", "The key file is whole.")
+        return keys, error_result("keys", "Other users on this machine can read the key file.", advice)
+    return keys, ok_result("keys", "The key file is intact.")
 
 
 def _is_key_file_exposed(data_dir: DataDirectory) -> bool:
@@ -187,45 +188,46 @@ def _check_database(tx: Transaction, keys: MemberKeys | None, is_timed_out: Dead
         is_damaged = True
         yield error_result(
             "database",
-            f"Pages of the database are damaged: {_describe_tables(integrity.corrupt_tables)}.",
+            f"The database has corrupt pages in: {_describe_tables(integrity.corrupt_tables)}.",
             REPAIR_ADVICE,
             is_repairable=True,
         )
     membership, last_valid_slot = signature_checks.verify_chain(tx)
     if last_valid_slot is not None:
         is_damaged = True
-        problem = "cannot be read" if last_valid_slot < 0 else f"is damaged after page {last_valid_slot}"
-        yield error_result("minutes", f"The minute book {problem}.", REPAIR_ADVICE, is_repairable=True)
+        problem = "cannot be read" if last_valid_slot < 0 else f"is corrupt after block {last_valid_slot}"
+        yield error_result("minutes", f"The chain {problem}.", REPAIR_ADVICE, is_repairable=True)
     elif membership is None:
-        advice = "Found one with `coopnode coop found NAME`, or join one with `coopnode coop join INVITATION`."
-        yield note_result("minutes", "This node belongs to no co-op yet.", advice)
+        advice = "Create one with `coopnode coop found NAME`, or join one with `coopnode coop join INVITATION`."
+        yield note_result("minutes", "This node does not belong to a co-op yet.", advice)
     corrupt_counts = Counter(table for table, _ in signature_checks.iter_corrupt_rows(tx, membership, is_timed_out))
     if corrupt_counts:
         is_damaged = True
-        message = (
-            f"{corrupt_counts.total():,} signed things are no longer what was signed: "
-            f"{_describe_tables(corrupt_counts)}."
-        )
+        message = f"{corrupt_counts.total():,} signed items failed verification: {_describe_tables(corrupt_counts)}."
         yield error_result("words", message, REPAIR_ADVICE, is_repairable=True)
     own_id = b"" if keys is None else keys.identity.member_id
     corrupt_members = {stream_state.stream.member_id for stream_state in iter_corrupt_streams(tx, is_timed_out, own_id)}
     if corrupt_members:
         is_damaged = True
-        own_note = " Your own is among them." if own_id in corrupt_members else ""
+        own_note = " Your own catalog is affected." if own_id in corrupt_members else ""
         message = (
-            f"1 catalogue is not what its member has signed.{own_note}"
+            f"1 catalog does not match its signature.{own_note}"
             if len(corrupt_members) == 1
-            else f"{len(corrupt_members):,} catalogues are not what their members have signed.{own_note}"
+            else f"{len(corrupt_members):,} catalogs do not match their signatures.{own_note}"
         )
         yield error_result("catalogues", message, REPAIR_ADVICE, is_repairable=True)
     if is_timed_out():
-        yield note_result("database", "There was no time to look at all of it.", "`coopnode doctor --long` does.")
+        yield note_result(
+            "database",
+            "The database check timed out before it was complete.",
+            "Run `coopnode doctor --long` for a full check.",
+        )
     elif not is_damaged:
-        yield ok_result("database", "The database is whole: minute book, letters, and catalogues as they were signed.")
+        yield ok_result("database", "The database is intact: the chain, messages and catalogs match their signatures.")
 
 
 def _describe_tables(table_names: Counter[str] | tuple[str, ...]) -> str:
-    return ", ".join(sorted({TABLE_LABELS.get(table, "smaller things") for table in table_names}))
+    return ", ".join(sorted({TABLE_LABELS.get(table, "other data") for table in table_names}))
 
 
 def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: MemberKeys | None) -> Iterator[CheckResult]:
@@ -242,11 +244,13 @@ def _check_high_water_mark(data_dir: DataDirectory, tx: Transaction, keys: Membe
     mark, latest = high_water_mark.load_mark(data_dir.high_water), max(versions, default=None)
     message = ""
     if mark is None and latest is not None:
-        message = f"{data_dir.high_water.name}, which says what this node has published last, is missing or damaged."
+        message = (
+            f"{data_dir.high_water.name}, which records this node's last published version, is missing or damaged."
+        )
     elif mark is not None and (latest is None or latest < mark.version):
-        message = "The database is older than what this node has published last: it comes from a backup."
+        message = "The database is older than this node's last published version. It was restored from a backup."
     if message:
-        advice = "Start the node: it asks the others what they have heard of it, and goes on after that."
+        advice = "Start the node. It will fetch its latest state from its peers and continue from there."
         yield note_result("mark", message, advice)
 
 
@@ -254,8 +258,10 @@ def _check_clock(tx: Transaction, env: Environment) -> Iterator[CheckResult]:
     last_ms = tx.gossip_items.get_last_received_ms()
     if env.now_ms() < last_ms - MAX_CLOCK_LAG_MS:
         hours = (last_ms - env.now_ms()) / 3_600_000
-        message = f"The clock of this machine is {hours:,.1f} hours behind the last thing that this node has heard."
-        yield error_result("clock", message, "Set it, and let the system keep it: `timedatectl set-ntp true`.")
+        message = f"The system clock is {hours:,.1f} hours behind the last item that this node received."
+        yield error_result(
+            "clock", message, "Set the clock and enable time synchronization: `timedatectl set-ntp true`."
+        )
 
 
 def get_peer_urls(tx: Transaction, own_id: bytes | None) -> list[str]:
@@ -282,8 +288,8 @@ def _check_search_index(data_dir: DataDirectory) -> Iterator[CheckResult]:
         yield error_result(
             "index",
             message,
-            "Nothing: the node builds it anew from its database, at its next start at the latest.",
+            "No action is needed. The node rebuilds it from the database by its next start.",
             is_repairable=True,
         )
     else:
-        yield ok_result("index", "The search index can be read.")
+        yield ok_result("index", "The search index is readable.")

@@ -43,18 +43,18 @@ def check_images(
             break
         if len(name) == 64 and sha256(own_image.path.read_bytes()).hexdigest() != name:
             damaged += 1
-    advice = "Choose the picture again on the page of each article or storefront."
+    advice = "Upload the image again on the page of each product or storefront."
     if missing:
         examples = ", ".join(sorted(missing)[:MAX_EXAMPLES]) + (", ..." if len(missing) > MAX_EXAMPLES else "")
-        yield error_result("pictures", f"Articles whose pictures are not here: {len(missing):,} ({examples}).", advice)
+        yield error_result("pictures", f"Products with missing images: {len(missing):,} ({examples}).", advice)
     if damaged:
-        yield error_result("pictures", f"Own pictures that are damaged: {damaged:,}.", advice)
+        yield error_result("pictures", f"Corrupt images: {damaged:,}.", advice)
     if own_images or cached_sizes:
         own_summary = (
-            f"Own pictures: {len(own_images):,}, "
+            f"Your images: {len(own_images):,}, "
             f"{sum(sized_image.size for sized_image in own_images.values()) / MB:,.1f} MB."
         )
-        cache_summary = f"Others' pictures that are kept: {len(cached_sizes):,}, {sum(cached_sizes) / MB:,.1f} MB."
+        cache_summary = f"Cached images of other members: {len(cached_sizes):,}, {sum(cached_sizes) / MB:,.1f} MB."
         yield ok_result("pictures", f"{own_summary} {cache_summary}")
 
 

@@ -45,7 +45,7 @@ def check_network(
 ) -> Iterator[CheckResult]:
     """Probe our public URL (if the node is running) and a few peers."""
     if not config.public_url:
-        yield ok_result("address", "This node has no public address: it calls the others by itself.")
+        yield ok_result("address", "This node has no public address and uses outbound connections only.")
     elif is_running:
         yield from _check_public_url(config.public_url, own_id, env)
     if not is_running:
@@ -62,15 +62,17 @@ def check_network(
         if probe.now_ms is not None:
             offsets_ms.append(env.now_ms() - probe.now_ms)
     if tried and not offsets_ms:
-        message = "None of the other members' nodes that were tried can be reached."
-        yield note_result("peers", message, "If that stays so, look at this machine's connection to the internet.")
+        message = "None of the peers that were tried could be reached."
+        yield note_result("peers", message, "If this persists, check this machine's internet connection.")
     elif offsets_ms and abs(median(offsets_ms)) > MAX_CLOCK_SKEW_MS:
         message = (
-            f"The clock of this machine is {abs(median(offsets_ms)) / 60_000:,.0f} minutes off those of the others."
+            f"The system clock differs from other members' nodes by {abs(median(offsets_ms)) / 60_000:,.0f} minutes."
         )
-        yield error_result("clock", message, "Set it, and let the system keep it: `timedatectl set-ntp true`.")
+        yield error_result(
+            "clock", message, "Set the clock and enable time synchronization: `timedatectl set-ntp true`."
+        )
     elif offsets_ms:
-        yield ok_result("clock", "The clock agrees with those of other members' nodes.")
+        yield ok_result("clock", "The clock agrees with other members' nodes.")
 
 
 def _check_port(config: NodeConfig) -> Iterator[CheckResult]:
@@ -79,8 +81,8 @@ def _check_port(config: NodeConfig) -> Iterator[CheckResult]:
         socket.create_server((config.host, config.port)).close()
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            message = f"Port {config.port} on {config.host} is taken, and this node does not run."
-            advice = "Unless systemd holds it for the node, stop the program that has it, or choose another `port`."
+            message = f"Port {config.port} on {config.host} is in use, but this node is not running."
+            advice = "Unless systemd holds it for the node, stop the program that uses it or choose another `port`."
             yield note_result("port", message, advice)
 
 
@@ -89,38 +91,44 @@ def _check_public_url(url: str, own_id: bytes | None, env: Environment) -> Itera
         probe = probe_node(url)
     except ssl.SSLCertVerificationError as error:
         message = f"Browsers and other nodes do not trust the certificate of {url}: {error.verify_message}."
-        yield error_result("certificate", message, "Renew it where it was made, mostly in the proxy before this node.")
+        yield error_result(
+            "certificate", message, "Renew the certificate, usually in the reverse proxy in front of this node."
+        )
     except (OSError, HTTPException, ValueError) as error:
-        message = f"No node answers at {url}, which this node tells the others: {_describe_error(error)}."
-        advice = "Look at router, firewall and proxy; or correct `public_url` in the settings."
+        message = f"No node responds at this node's public address {url}: {_describe_error(error)}."
+        advice = "Check the router, firewall and proxy, or correct `public_url` in the settings."
         yield error_result("address", message, advice)
     else:
         if own_id is not None and probe.member != own_id.hex():
-            message = f"Another member's node answers at {url}."
+            message = f"Another member's node responds at {url}."
             yield error_result(
-                "address", message, "Correct `public_url` in the settings, or where the proxy passes requests on."
+                "address", message, "Correct `public_url` in the settings, or the proxy's upstream address."
             )
         else:
-            yield ok_result("address", f"This node answers at {url}.")
+            yield ok_result("address", f"This node is reachable at {url}.")
         if (
             probe.certificate_expires_ms is not None
             and probe.certificate_expires_ms - env.now_ms() < CERTIFICATE_WARNING_MS
         ):
             days = (probe.certificate_expires_ms - env.now_ms()) // (24 * 3600 * 1000)
-            message = f"The certificate of {url} ends in {days} days."
+            message = f"The certificate of {url} expires in {days} days."
             yield error_result(
-                "certificate", message, "Renew it where it was made, mostly in the proxy before this node."
+                "certificate", message, "Renew the certificate, usually in the reverse proxy in front of this node."
             )
 
 
 def _describe_error(error: Exception) -> str:
     if isinstance(error, socket.gaierror):
-        return "that name leads nowhere"
+        return "the host name does not resolve"
     if isinstance(error, TimeoutError):
-        return "nothing comes back"
+        return "the request timed out"
     if isinstance(error, ConnectionRefusedError):
-        return "nobody listens there"
-    return "what comes back is not of a node" if not isinstance(error, OSError) else error.strerror or "it hangs up"
+        return "the connection was refused"
+    return (
+        "the response is not from a node"
+        if not isinstance(error, OSError)
+        else error.strerror or "the connection was closed"
+    )
 
 
 def probe_node(url: str) -> ProbeResult:
@@ -139,7 +147,7 @@ def probe_node(url: str) -> ProbeResult:
         date = response.headers.get("Date")
         now_ms = None if date is None else int(parsedate_to_datetime(date).timestamp() * 1000)
         if not isinstance(value, dict):
-            raise ValueError("no node")
+            raise ValueError("not a node status response")
         return ProbeResult(str(value.get("member", "")), now_ms, expires_ms)
     finally:
         connection.close()

@@ -66,20 +66,22 @@ def repair_data_directory(data_dir: DataDirectory, report: DoctorReport, env: En
     damaged = {result.component for result in report.results if result.is_repairable}
     messages = []
     if damaged - {"index"} and config.load_config(data_dir.config).store:
-        raise NodeError("This node has its database in PostgreSQL, where the doctor mends nothing: put a backup back.")
+        raise NodeError("This node uses PostgreSQL, which the doctor cannot repair. Restore a backup.")
     if damaged - {"index"}:
         if report.keys is None:
-            raise NodeError("The database can be mended as soon as the key file can be opened. Put that right first.")
+            raise NodeError("The database cannot be repaired until the key file can be opened. Fix that first.")
         _check_free_space(data_dir)
         summary, set_aside_dir = _rebuild_database(data_dir, report.keys.identity.member_id, env)
         messages.append(summary)
         messages += _recover_chain(data_dir, report.keys, env)
-        messages.append(f"The damaged database lies in {set_aside_dir}. Delete it when nothing is missing.")
+        messages.append(
+            f"The damaged database was moved to {set_aside_dir}. Delete it once you are sure that nothing is missing."
+        )
     else:
         set_aside_dir = None
     if damaged:
         shutil.rmtree(data_dir.index, ignore_errors=True)  # derived entirely from the database
-        messages.append("The search index is built anew at the next start.")
+        messages.append("The search index will be rebuilt at the next start.")
     return RepairResult(tuple(messages), set_aside_dir)
 
 
@@ -87,8 +89,8 @@ def _check_free_space(data_dir: DataDirectory) -> None:
     size_bytes = sum(path.stat().st_size for path in _database_files(data_dir.database))
     if data_dir.get_free_bytes() < size_bytes * 5 // 4:
         raise NodeError(
-            f"To mend the database, its disk needs room for {size_bytes * 5 // 4_000_000 + 1:,} MB more. "
-            "Free some space and try again."
+            f"Repairing the database requires {size_bytes * 5 // 4_000_000 + 1:,} MB of free disk space. Free "
+            "some space and try again."
         )
 
 
@@ -104,13 +106,11 @@ def _rebuild_database(data_dir: DataDirectory, own_id: bytes, env: Environment) 
     pad_truncated_file(data_dir.database)
     try:
         salvaged = salvage_database(data_dir.database, new_path)
-        summary = (
-            f"{salvaged.total():,} rows of the database were taken over; the other members' nodes give back the rest."
-        )
+        summary = f"Salvaged {salvaged.total():,} database rows. The rest will be recovered from other members' nodes."
     except StorageError:
         if new_path.exists() and data_dir.get_free_bytes() < 1_000_000:
             raise
-        summary = "Nothing could be read of the database, so a new one begins."
+        summary = "Nothing could be salvaged, so a new database was created."
     database = open_database(new_path)
     try:
         database.write(_clean_salvaged_data, own_id, env)
@@ -131,8 +131,9 @@ def _recover_chain(data_dir: DataDirectory, keys: MemberKeys, env: Environment) 
             restore_chain(context, context.database.read(get_peer_urls, context.member_id))
         ):
             yield (
-                "The co-op's charter is lost, and no other node could be reached that has it. Ask a member for an "
-                "invitation and run `coopnode coop join INVITATION`: the others know you, and give back what they have."
+                "The co-op's charter is lost and no node that has it could be reached. Ask a member for an "
+                "invitation and run `coopnode coop join INVITATION` to recover your data from the other "
+                "members."
             )
     finally:
         context.database.close()

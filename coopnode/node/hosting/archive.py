@@ -74,7 +74,7 @@ def write_archive(raw: BinaryIO, code: bytes, env: Environment, files: Mapping[s
 def check_not_exists(file: Path) -> None:
     """Raise InvalidInputError if `file` already exists."""
     if file.exists():
-        raise InvalidInputError(f"{file} exists already. Name another file.")
+        raise InvalidInputError(f"{file} already exists. Choose another file name.")
 
 
 def import_node(file: Path, code: str, data_dir: DataDirectory) -> None:
@@ -83,7 +83,7 @@ def import_node(file: Path, code: str, data_dir: DataDirectory) -> None:
     All login sessions are ended, because the previous host has seen their tokens.
     """
     if data_dir.exists() or data_dir.database.exists():
-        raise NodeError(f"There is a node in {data_dir.path} already. Name another folder with --home.")
+        raise NodeError(f"{data_dir.path} already contains a node. Choose another directory with --home.")
     code_bytes = archive_encryption.parse_code(code)
     data_dir.path.parent.mkdir(parents=True, exist_ok=True)
     staging = DataDirectory(data_dir.path.with_name(data_dir.path.name + ".part"))
@@ -122,7 +122,7 @@ def extract_archive(
         with tarfile.open(mode="r|gz", fileobj=cast("IO[bytes]", decryptor)) as archive:
             for member in archive:
                 if not member.isreg() or (member.name not in allowed_names and not _IMAGE_NAME.fullmatch(member.name)):
-                    raise NodeError(f"The archive has '{member.name}' in it, which belongs to no node.")
+                    raise NodeError(f"The archive contains an unexpected file: '{member.name}'.")
                 content = archive.extractfile(member)
                 assert content is not None
                 image_match = _IMAGE_NAME.fullmatch(member.name)
@@ -134,9 +134,9 @@ def extract_archive(
         while decryptor.read(_COPY_BUFFER_BYTES):  # only the final chunk proves that the archive is complete
             pass
     except (tarfile.TarError, EOFError) as error:
-        raise NodeError("The archive is damaged: copy it again.") from error
+        raise NodeError("The archive is damaged. Copy it again.") from error
     if not extracted >= REQUIRED_FILES:
-        raise NodeError("The archive is damaged: copy it again.")
+        raise NodeError("The archive is damaged. Copy it again.")
 
 
 def _install_files(staging: Path, data_dir: DataDirectory) -> None:

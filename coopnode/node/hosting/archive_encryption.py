@@ -24,7 +24,7 @@ CODE_BYTES = 17
 SALT_BYTES = 16
 CHUNK_BYTES = 64 * 1024
 _TAG_BYTES = 16
-_TRUNCATED_MESSAGE = "The archive is not whole: copy it again."
+_TRUNCATED_MESSAGE = "The archive is incomplete. Copy it again."
 
 
 def format_code(code: bytes) -> str:
@@ -40,7 +40,7 @@ def parse_code(text: str) -> bytes:
     except ValueError:
         data = b""
     if len(data) != CODE_BYTES + 3 or _checksum(data[:CODE_BYTES]) != data[CODE_BYTES:]:
-        raise InvalidInputError("This is not the code of an archive: it has eight groups of four letters and digits.")
+        raise InvalidInputError("Invalid archive code. Expected eight groups of four letters and digits.")
     return data[:CODE_BYTES]
 
 
@@ -76,7 +76,7 @@ class ArchiveDecryptor:
 
     def __init__(self, file: BinaryIO, code: bytes) -> None:
         if file.read(len(MAGIC)) != MAGIC:
-            raise NodeError("This file is no archive of `coopnode host pack`.")
+            raise NodeError("This file is not an archive created by `coopnode host pack`.")
         self._file = file
         self._cipher = _derive_cipher(code, file.read(SALT_BYTES))
         self._buffer = b""
@@ -96,7 +96,7 @@ class ArchiveDecryptor:
             plaintext = self._cipher.decrypt(_build_nonce(self._counter, is_last=is_last), chunk, None)
         except InvalidTag as error:
             if self._counter == 0:
-                raise NodeError("The code does not open this archive, or the archive is damaged.") from error
+                raise NodeError("The code is wrong or the archive is damaged.") from error
             raise NodeError(_TRUNCATED_MESSAGE) from error
         self._counter += 1
         return plaintext

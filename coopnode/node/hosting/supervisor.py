@@ -63,7 +63,7 @@ class TenantSupervisor:
             if tenant.status is not TenantStatus.OPEN:
                 continue
             if keystore.is_encrypted(tenant.data_dir.keys):
-                log.warning("the keys of the hosted seller '%s' are sealed: it waits for its passphrase", tenant.name)
+                log.warning("Hosted seller '%s' has encrypted keys and is waiting for the passphrase", tenant.name)
             else:
                 self._supervise_if_enabled(tenant, None)
 
@@ -79,7 +79,7 @@ class TenantSupervisor:
         """
         tenant = self.tenants.get(name)
         if tenant.status is not TenantStatus.OPEN:
-            raise NodeError("The node of this seller may not run here: it was stopped, or has moved.")
+            raise NodeError("This seller's node cannot run here: it was stopped or has moved.")
         if name not in self._processes:
             # Report a wrong passphrase now instead of in the tenant's log.
             await asyncio.to_thread(keystore.load_keys, tenant.data_dir.keys, passphrase)
@@ -126,7 +126,7 @@ class TenantSupervisor:
         """
         supervised = self._processes.get(name)
         if supervised is None:
-            raise NodeError("This shop's own pages are closed at the moment.", status=503, problem="closed")
+            raise NodeError("This shop is currently closed.", status=503, problem="closed")
         with tempfile.TemporaryDirectory(dir=supervised.tenant.data_dir.path.parent) as directory:
             file = Path(directory) / "shop.coopnode"
             await self.stop_tenant(name)
@@ -145,19 +145,19 @@ class TenantSupervisor:
         if supervised is None:
             tenant = self.tenants.get(name)
             if tenant.status is TenantStatus.MOVED:
-                raise NodeError("This shop has moved to another node.", status=410, problem="moved")
+                raise NodeError("This shop has moved to another address.", status=410, problem="moved")
             if (
                 not self._url and tenant.status is TenantStatus.OPEN
             ):  # the host accepts requests shortly before `start` is called
                 raise self._starting_error()
-            raise NodeError("This shop's own pages are closed at the moment.", status=503, problem="closed")
+            raise NodeError("This shop is currently closed.", status=503, problem="closed")
         run_info = read_runtime_info(supervised.tenant.data_dir)
         if supervised.process is None or run_info is None or run_info.pid != supervised.process.pid:
             raise self._starting_error()
         return supervised.tenant, run_info.url
 
     def _starting_error(self) -> NodeError:
-        return NodeError("This shop's pages are just opening. Come back in a moment.", status=503, problem=OPENING)
+        return NodeError("This shop is starting up. Please try again in a moment.", status=503, problem=OPENING)
 
     def _has_exited(self, name: str) -> bool:
         """Return whether a tenant has exited and is waiting to be restarted."""
@@ -188,7 +188,7 @@ class TenantSupervisor:
                 if self._env.monotonic_ms() - started_ms > MAX_BACKOFF_S * 1_000:
                     wait_s = INITIAL_BACKOFF_S
                 log_path = self.tenants.get_log_path(supervised.tenant.name)
-                log.warning("the node of '%s' has ended (%d); %s says why", supervised.tenant.name, code, log_path)
+                log.warning("The node of '%s' exited with code %d; see %s", supervised.tenant.name, code, log_path)
                 await asyncio.sleep(wait_s)
                 wait_s = min(2 * wait_s, MAX_BACKOFF_S)
         finally:

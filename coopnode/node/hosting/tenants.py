@@ -88,9 +88,9 @@ class TenantRegistry:
         except FileNotFoundError:
             settings = None
         except (OSError, ValueError) as error:
-            raise NodeError(f"{path} cannot be read. Put your backup of it in its place.") from error
+            raise NodeError(f"Cannot read {path}. Restore it from a backup.") from error
         if settings is None:
-            raise NotFoundError(f"No seller is hosted here as '{name}'. `coopnode host list` shows who is.")
+            raise NotFoundError(f"There is no hosted seller named '{name}'. Run `coopnode host list` to see them all.")
         try:
             return HostedTenant(
                 name,
@@ -101,7 +101,7 @@ class TenantRegistry:
                 int(settings["most_disk_mb"]),
             )
         except (KeyError, ValueError, TypeError) as error:
-            raise NodeError(f"{path} is damaged. Put your backup of it in its place.") from error
+            raise NodeError(f"{path} is damaged. Restore it from a backup.") from error
 
     def get_data_dir(self, name: str) -> DataDirectory:
         """Return a tenant's data directory, which may not exist."""
@@ -111,12 +111,12 @@ class TenantRegistry:
         """Raise InvalidInputError if `name` is invalid or already in use."""
         if not _NAME.fullmatch(name):
             raise InvalidInputError(
-                f"'{name}' cannot stand in an address: take 1 to 40 small letters, digits and hyphens, such as 'mill'."
+                f"'{name}' is not valid in a URL: use 1 to 40 lowercase letters, digits and hyphens, such as 'mill'."
             )
         if self._settings_path(name).exists():
             raise InvalidInputError(
-                f"'{name}' is here already. Take another name; if that seller has moved, `coopnode host remove {name}` "
-                "clears what is left of it."
+                f"'{name}' is already in use. Choose another name or, if that seller has moved, run `coopnode "
+                f"host remove {name}` to delete the remaining data."
             )
 
     def save(self, tenant: HostedTenant) -> None:

@@ -86,13 +86,9 @@ class WebhookChannel:
                 url, data=signed.body, headers=headers, timeout=timeout, allow_redirects=False
             ) as response:
                 if response.status >= 300:
-                    raise NotificationDeliveryError(
-                        f"the address in 'webhook_url' answered with status {response.status}"
-                    )
+                    raise NotificationDeliveryError(f"'webhook_url' responded with status {response.status}")
         except (aiohttp.ClientError, TimeoutError) as error:
-            raise NotificationDeliveryError(
-                f"the address in 'webhook_url' was not reached: {type(error).__name__}"
-            ) from None
+            raise NotificationDeliveryError(f"'webhook_url' could not be reached: {type(error).__name__}") from None
 
 
 class EmailChannel:
@@ -123,13 +119,13 @@ class EmailChannel:
             )
         except aiosmtplib.SMTPRecipientsRefused as error:
             codes = sorted({refused.code for refused in error.recipients})
-            reason = f"an e-mail was not taken for its reader: {', '.join(map(str, codes))}"
+            reason = f"the mail server rejected the recipient: {', '.join(map(str, codes))}"
             raise NotificationDeliveryError(
                 reason, is_permanent=all(code in PERMANENT_SMTP_CODES for code in codes)
             ) from None
         except (aiosmtplib.SMTPException, OSError, ValueError) as error:
             detail = f"{type(error).__name__} {getattr(error, 'code', '')}".strip()
-            raise NotificationDeliveryError(f"the server in 'smtp_server' has not taken an e-mail: {detail}") from None
+            raise NotificationDeliveryError(f"'smtp_server' did not accept the email: {detail}") from None
 
     def build_email(self, notification: OutgoingNotification) -> EmailMessage:
         """Build the email for a notification."""

@@ -35,7 +35,11 @@ def build_notification(
         context.require_membership(),
         int(notice.side.removeprefix(room_notifications.NOTIFICATION_SCOPE) or MEMBER_SEAT),
     )
-    recipient, page_url, link_label = "", f"{url}/own/rooms/{notice.thread_id.hex()}", _("More on your own node:")
+    recipient, page_url, link_label = (
+        "",
+        f"{url}/own/rooms/{notice.thread_id.hex()}",
+        _("View details in your dashboard:"),
+    )
     if seat != MEMBER_SEAT:
         guest = next(
             (candidate for candidate in tx.goal_rooms.list_guests(notice.thread_id) if candidate.seat == seat), None
@@ -44,7 +48,7 @@ def build_notification(
         if guest is None or not access_token or not is_email_address(guest.email):
             return None
         recipient, page_url = guest.email, f"{url}/room/{access_token}"
-        link_label = _("This is your way into the room. Show the link to nobody:")
+        link_label = _("Open the room here (do not share this link):")
     elif not tx.goal_rooms.has_room(notice.thread_id):
         return None
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
@@ -70,7 +74,7 @@ def _build_rfq_notification(
     if response is None:
         return None
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
-    summary = _("Somebody has answered what you look for.")
+    summary = _("You have a new response to your request.")
     body = {
         "id": notification_id,
         "kind": "wanted",
@@ -88,20 +92,20 @@ def _build_rfq_notification(
 def describe_update(kind: str) -> str:
     """Return a one-sentence summary of a room update."""
     return {
-        RoomNotificationKind.INVITED: _("You are invited to a goal room."),
-        RoomNotificationKind.REMOVED: _("You take part in a goal room no more."),
-        RoomNotificationKind.PROPOSED: _("A goal and its measures wait for your signature."),
-        RoomNotificationKind.SIGNED: _("All have signed a goal and its measures."),
-        RoomNotificationKind.PROMISED: _("You are to deliver what was promised: say whether you do."),
+        RoomNotificationKind.INVITED: _("You have been invited to a goal room."),
+        RoomNotificationKind.REMOVED: _("You have been removed from a goal room."),
+        RoomNotificationKind.PROPOSED: _("A goal and its success measures are waiting for your signature."),
+        RoomNotificationKind.SIGNED: _("Everyone has signed a goal and its success measures."),
+        RoomNotificationKind.PROMISED: _("A commitment has been assigned to you. Please accept or decline it."),
         RoomNotificationKind.TASK: _("You have a new task in a goal room."),
-        RoomNotificationKind.ISSUE: _("Something is wrong in a goal room."),
+        RoomNotificationKind.ISSUE: _("An issue was reported in a goal room."),
         RoomNotificationKind.ORDER: _("There is a new order in a goal room."),
-        RoomNotificationKind.CHAT: _("Somebody has written in a goal room."),
-        RoomNotificationKind.CLOSED: _("The buyer has said how a goal has ended."),
-        RoomNotificationKind.TESTIMONIAL: _("A buyer has signed a reference for you."),
-        RoomNotificationKind.DUE: _("Something that you have taken on in a goal room is due within a day."),
+        RoomNotificationKind.CHAT: _("There is a new message in a goal room."),
+        RoomNotificationKind.CLOSED: _("The buyer has closed a goal and recorded its result."),
+        RoomNotificationKind.TESTIMONIAL: _("A buyer has written a testimonial for you."),
+        RoomNotificationKind.DUE: _("One of your items in a goal room is due within a day."),
         RoomNotificationKind.EXPIRING: _(
-            "Something runs out soon: say whether you renew it, begin a new goal, or let it end."
+            "An item expires soon. Choose whether to renew it, start a new goal or let it end."
         ),
-        RoomNotificationKind.LINK: _("You have a new private link to your goal room. The old one has ended."),
+        RoomNotificationKind.LINK: _("You have a new private link to your goal room. The old link no longer works."),
     }[RoomNotificationKind(kind)]

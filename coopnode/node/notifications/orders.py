@@ -88,7 +88,7 @@ def _build_order_notification(
             name=catalog.get_member_name(order_row.member_id),
         )
         link_label = (
-            _("Follow your order here, and show this link to nobody:") if recipient else _("More on your own node:")
+            _("Track your order here (do not share this link):") if recipient else _("View details in your dashboard:")
         )
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
     body = {
@@ -111,8 +111,8 @@ def _build_license_notification(context: NodeContext, notice: NotificationRow, u
     """Build the notification for a storefront license request or its rejection."""
     membership = context.require_membership()
     summary = {
-        licenses.REQUESTED: _("A member asks to show your goods in its storefront."),
-        licenses.DECLINED: _("A member has answered your wish to show its goods: not now."),
+        licenses.REQUESTED: _("A member has asked to list your products in their storefront."),
+        licenses.DECLINED: _("A member has declined your request to list their products."),
     }[notice.event_kind]
     body = {
         "id": f"{notice.notification_id}.{notice.thread_id.hex()}",
@@ -136,10 +136,10 @@ def _build_opt_in_request(
     membership = context.require_membership()
     with i18n.use_locale(language):
         lines = (
-            _("Do you want to hear of your order in the co-op {name}?", name=membership.roster.name),
-            _("Somebody has ordered there and given this e-mail address. If it was you, say yes on this page:"),
+            _("Do you want updates about your order from {name}?", name=membership.roster.name),
+            _("An order was placed with this email address. If it was you, confirm on this page:"),
             f"{url}/order/news/{order_notifications.make_opt_in_code(context, order_row.cart_id)}",
-            _("If it was not you, do nothing: you will hear no more of it."),
+            _("If it was not you, ignore this email. You will not receive any more messages."),
         )
     notification_id = f"{notice.notification_id}.{notice.thread_id.hex()}"
     return OutgoingNotification(

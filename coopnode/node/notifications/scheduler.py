@@ -69,7 +69,7 @@ def get_due_reminders(
         body = {
             "id": notification_id,
             "kind": kind,
-            "text": f"{membership.roster.name}: your vote on “{poll['title']}” is open until {deadline}. {vote_url}",
+            "text": f"{membership.roster.name}: voting on “{poll['title']}” is open until {deadline}. {vote_url}",
             "coop": membership.roster.name,
             "coop_id": membership.coop_id.hex(),
             "member": context.member_id.hex(),
@@ -156,7 +156,7 @@ async def _run_channel(
         try:
             await _send_due(node, channel, source, retries)
         except Exception:  # notification failures must not stop the node
-            log.exception("looking for news to tell failed")
+            log.exception("Failed to process notifications")
         await asyncio.sleep(0 if _is_cancelling() else poll_interval_s)
 
 
@@ -183,7 +183,7 @@ async def _send_due(
         try:
             await channel.send(notification)
         except NotificationDeliveryError as error:
-            log.warning("news was not told: %s", error)
+            log.warning("Could not send notification: %s", error)
             if not error.is_permanent:
                 retries[notification.notification_id] = now_ms + wait_ms, min(2 * wait_ms, MAX_RETRY_MS)
                 continue
@@ -196,7 +196,9 @@ async def send_test_notification(node: NodeRuntime) -> list[Json]:
     context, results = node.context, []
     membership = context.require_membership()
     with i18n.use_locale(context.config.language):
-        text = i18n._("{name}: this is how you hear of votes and orders.", name=context.config.name)
+        text = i18n._(
+            "{name}: this is a test. You will be notified of votes and orders this way.", name=context.config.name
+        )
     body = {"kind": "test", "text": text, "coop": membership.roster.name, "member": context.member_id.hex()}
     async with aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as client:
         for channel in get_configured_channels(context, client):

@@ -111,8 +111,8 @@ class MessageDeliveryService:
     async def run(self) -> None:
         """Deliver due messages until cancelled."""
         background_tasks = [
-            asyncio.create_task(self._poll_relays_loop(), name="fetching mail"),
-            asyncio.create_task(self._maintenance_loop(), name="tending letters"),
+            asyncio.create_task(self._poll_relays_loop(), name="relay polling"),
+            asyncio.create_task(self._maintenance_loop(), name="message maintenance"),
         ]
         try:
             while True:
@@ -120,7 +120,7 @@ class MessageDeliveryService:
                 try:
                     await self._start_due_deliveries()
                 except Exception:  # keep the loop running
-                    log.exception("carrying letters failed")
+                    log.exception("Message delivery loop failed")
                 await wait_for_event(self._wake, POLL_INTERVAL_S)
         finally:
             for task in (*background_tasks, *self._deliveries.values()):
@@ -147,7 +147,7 @@ class MessageDeliveryService:
                 )
                 check_recovery_requests = False
             except Exception:  # keep the loop running
-                log.exception("tending letters failed")
+                log.exception("Message maintenance failed")
 
     # Outgoing
 
@@ -192,7 +192,7 @@ class MessageDeliveryService:
                         lambda tx: outbox.record_unreachable(tx, context, batch, error_message, relay_counts)
                     )
         except Exception:  # the messages remain due and will be retried
-            log.exception("letters could not be carried")
+            log.exception("Message delivery failed")
             await asyncio.sleep(RETRY_DELAY_S)
         finally:
             del self._deliveries[batch.member_id]
@@ -211,7 +211,7 @@ class MessageDeliveryService:
                     await self._transport.post(addresses, MESSAGES_PATH, body)
                 )
             except (PeerUnreachableError, ProtocolError) as error:
-                log.debug("a relay has taken nothing: %s", error)
+                log.debug("Cannot send messages to a relay: %s", error)
                 continue
             for index, result in zip(indexes, results, strict=False):
                 relay_counts[index] += outbox.is_stored_by_relay(result)
@@ -266,13 +266,13 @@ class MessageDeliveryService:
                     messaging_envelopes.decode_packet(envelope).packet_id for envelope in envelopes
                 )[: 32 * MAX_FETCH_ACKS]
                 if received_ids == acknowledged_ids:  # otherwise the relay could keep us looping forever
-                    raise PeerUnreachableError("it gives again what it need not keep any longer")
+                    raise PeerUnreachableError("the relay resent messages that were already acknowledged")
                 await self.receive(envelopes, from_relay=True)
                 acknowledged_ids = received_ids
         except (PeerUnreachableError, ProtocolError) as error:
-            log.debug("a relay could not be asked for mail: %s", error)
+            log.debug("Cannot fetch messages from a relay: %s", error)
         except Exception:  # the relay keeps unacknowledged messages for the next fetch
-            log.exception("mail could not be fetched")
+            log.exception("Fetching messages from a relay failed")
         return False
 
     async def receive(self, envelopes: list[bytes], *, from_relay: bool = False) -> list[DeliveryResult]:
@@ -282,7 +282,7 @@ class MessageDeliveryService:
         except StorageError:
             raise
         except Exception:  # one failing envelope must not block the others
-            log.exception("mail could not be taken together")
+            log.exception("Failed to receive a batch of messages; retrying individually")
         return [await self._receive_single(envelope, from_relay=from_relay) for envelope in envelopes]
 
     async def _receive_batch(self, envelopes: list[bytes], *, from_relay: bool) -> list[DeliveryResult]:
@@ -300,7 +300,7 @@ class MessageDeliveryService:
         except StorageError:
             raise
         except Exception:
-            log.exception("a piece of mail could not be taken")
+            log.exception("Failed to receive a message")
             return STATUS_FAILED, b"this node has failed on it; its owner finds the reason in the log"
 
 

@@ -45,7 +45,7 @@ def get_private_key(tx: Transaction, context: NodeContext, key_id: bytes) -> byt
     secret = None if stored_key is None else _decrypt_private_key(context, stored_key)
     if secret is None:
         raise ProtocolError(
-            RejectionReason.NOT_OPENED, "this node has not the key that the letter is sealed with; seal it anew"
+            RejectionReason.NOT_OPENED, "the key this message was encrypted with is unavailable; encrypt it again"
         )
     return secret
 

@@ -192,7 +192,7 @@ class MessageBox:
         envelope, membership = envelopes.decode_packet(data), self._require_membership()
         identity = membership.get_identity(envelope.member_id)
         if identity is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the sender is not known here")
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the sender is unknown")
         envelopes.verify_packet(envelope, membership.coop_id, identity)
         if envelope.recipient_id != self.context.member_id:
             self._relay.store(envelope)
@@ -201,7 +201,7 @@ class MessageBox:
             self.record_receipt(envelope)
             return RECEIVED, b""
         if envelope.kind != ENVELOPE:
-            raise ProtocolError(RejectionReason.UNKNOWN_KIND, "a call is made elsewhere")
+            raise ProtocolError(RejectionReason.UNKNOWN_KIND, "relay fetch requests use a different endpoint")
         self._receive_message(envelope, membership)
         receipt = receipts.sign_receipt(
             self.tx, self.context, envelope.fields["letter"], envelope.member_id, self.context.env.now_ms()
@@ -223,17 +223,15 @@ class MessageBox:
         if existing_id == message.message_id or tx.messages.is_thread_deleted(message.thread_id):
             return
         if not is_own and message.member_id != envelope.member_id:
-            raise ProtocolError(RejectionReason.NOT_A_PARTY, "a letter comes from its author, or goes back to it")
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "a message must be sent by its author or returned to them")
         if context.member_id not in map(messages.get_party_member_id, message.parties):
-            raise ProtocolError(RejectionReason.NOT_A_PARTY, "the letter is for others")
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "this member is not a party to the message")
         handler = MESSAGE_HANDLERS.get(message.kind)
         if handler is None:
-            raise ProtocolError(
-                RejectionReason.UNKNOWN_KIND, f"letters of the kind '{message.kind}' are not known here"
-            )
+            raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"unknown message kind '{message.kind}'")
         identity = membership.get_identity(message.member_id)
         if identity is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author is not known here")
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the author is unknown")
         messages.verify_direct_message(message, membership.coop_id, identity)
         thread = self.load_thread(message.thread_id)
         first = thread.first_message
@@ -245,14 +243,14 @@ class MessageBox:
             # If stored, it would take effect when we write our next message, for example as a hidden cancellation of
             # what we are shipping. If we really lost messages, it is accepted once they are recovered.
             context.publisher.report_data_loss(tx, message.member_id)
-            raise ProtocolError(RejectionReason.UNASKED, "it answers a letter that is not here")
+            raise ProtocolError(RejectionReason.UNASKED, "the message replies to an unknown message")
         if first is None and not membership.roster.is_member(envelope.member_id):
             raise ProtocolError(
-                RejectionReason.NOT_MEMBER, "who has left the co-op can end what it has begun, and begin nothing"
+                RejectionReason.NOT_MEMBER, "a former member can continue existing threads but cannot start new ones"
             )
         if first is not None and message.starts_thread and message.author != first.author:
             raise ProtocolError(
-                RejectionReason.NOT_A_PARTY, "another letter has begun this thread"
+                RejectionReason.NOT_A_PARTY, "this thread was started by a different message"
             )  # the thread's starter is the buyer
         handler.validate(message, first)
         handler.admit(self, message)
@@ -260,7 +258,7 @@ class MessageBox:
             # The author was restored from backup and is reusing sequence numbers: resend the whole thread.
             self.resend_thread(message.thread_id, envelope.member_id)
             raise ProtocolError(
-                RejectionReason.EQUIVOCATION, "another letter with this number is known; you get all of them again"
+                RejectionReason.EQUIVOCATION, "a different message has this number; the whole thread will be resent"
             )
         if existing_id is not None:
             self._displace_message(existing_id, envelope.member_id)
@@ -307,9 +305,11 @@ class MessageBox:
         Raises ProtocolError (equivocation) if the sender has already acknowledged the newer message.
         """
         stored = self.tx.messages.get(own_message_id)
-        assert stored is not None, "it has the place"
+        assert stored is not None, "the message occupies this position, so it is stored"
         if self.tx.messages.get_receipt(own_message_id, sender_id) is not None or not self.can_send:
-            raise ProtocolError(RejectionReason.EQUIVOCATION, "another letter has this number, and stays")
+            raise ProtocolError(
+                RejectionReason.EQUIVOCATION, "a different message has this number and cannot be replaced"
+            )
         message = messages.decode_direct_message(stored.data)
         self.tx.messages.delete(own_message_id)
         if MESSAGE_HANDLERS[message.kind].should_resend(message):
@@ -348,7 +348,7 @@ class MessageBox:
     def _require_membership(self) -> CoopMembership:
         membership = self.context.membership
         if membership is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node belongs to no co-op yet")
+            raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "this node does not belong to a co-op yet")
         return membership
 
     def _store_message(self, message: DirectMessage, private: bytes | None, at_ms: int) -> int:
@@ -376,4 +376,4 @@ def require_can_send(context: NodeContext) -> None:
     if context.publisher.phase is PublisherPhase.HALTED:
         context.require_member()
     if context.publisher.is_awaiting_key_vote(context.require_membership()):
-        raise NodeError("The members have not voted for your new key yet: `coopnode key show` says what to do.")
+        raise NodeError("The members have not approved your new key yet. Run `coopnode key show` for the next steps.")

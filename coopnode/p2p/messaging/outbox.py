@@ -99,14 +99,14 @@ def _encrypt_message(
 ) -> bytes:
     """Encrypt a message for its recipient. Raises ProtocolError (not_for_us, bad_key)."""
     stored = tx.messages.get(entry.message_id)
-    assert stored is not None, "what waits is here"
+    assert stored is not None, "every outbox entry has a stored message"
     message = messages.decode_direct_message(stored.data)
     if message.member_id == entry.member_id:  # returning a lost message to its author: attach our receipt
         receipt: bytes | None = receipts.sign_receipt(tx, context, entry.message_id, entry.member_id, stored.at_ms)
     else:
         receipt = tx.messages.get_receipt(entry.message_id, entry.member_id)
     if contact is None or "mail_key" not in contact.fields:
-        raise ProtocolError(RejectionReason.NOT_FOR_US, "the other node has not said yet how letters to it are sealed")
+        raise ProtocolError(RejectionReason.NOT_FOR_US, "the recipient's node has not published an encryption key yet")
     return envelopes.encrypt_envelope(
         message,
         stored.private,
@@ -129,14 +129,14 @@ def record_delivery_results(
 ) -> None:
     """Record the recipient's per-envelope results. Raises ProtocolError if their number is wrong."""
     if len(results) != len(batch.envelopes):
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the answer has not one verdict for each piece of mail")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the response must have exactly one result per envelope")
     now_ms, retries = context.env.now_ms(), []
     for envelope, (status, data) in zip(batch.envelopes, results, strict=True):
         entry = envelope.entry
         try:
             if status != RECEIVED:
                 raise ProtocolError(
-                    RejectionReason.NOT_FOR_US, f"it was not taken: {data.decode(errors='replace')} ({status})"
+                    RejectionReason.NOT_FOR_US, f"rejected by the recipient: {data.decode(errors='replace')} ({status})"
                 )
             if entry.receipt is None:
                 membership = context.require_membership()

@@ -31,6 +31,6 @@ def verify_receipt(
     receipt, identity = envelopes.decode_packet(data), membership.get_identity(sender)
     matches = (receipt.kind, receipt.member_id, receipt.recipient_id) == (RECEIPT, sender, to)
     if identity is None or not matches or receipt.fields["letter"] != message_id:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the receipt is for something else")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the receipt does not match the message")
     envelopes.verify_packet(receipt, membership.coop_id, identity)
     return receipt

@@ -32,9 +32,9 @@ class MessageRelay:
         tx = self._tx
         contact = get_contact(tx, envelope.recipient_id)
         if contact is None or self._context.member_id not in contact.fields["relays"]:
-            raise ProtocolError(RejectionReason.NOT_FOR_US, "this node keeps no mail for that member")
+            raise ProtocolError(RejectionReason.NOT_FOR_US, "this node is not a relay for that member")
         if not self._context.require_membership().roster.is_member(envelope.member_id):
-            raise ProtocolError(RejectionReason.NOT_MEMBER, "mail is kept for members, of members")
+            raise ProtocolError(RejectionReason.NOT_MEMBER, "only messages from members are relayed")
         if tx.relay.has_envelope(envelope.packet_id):
             return
         size = len(envelope.signed.body)
@@ -44,7 +44,9 @@ class MessageRelay:
         }
         for (column, member_id), limit in {**limits, ("", b""): MAX_TOTAL_BYTES}.items():
             if self._get_usage_bytes(column, member_id) + size > limit:
-                raise ProtocolError(RejectionReason.QUOTA, "this relay keeps no more mail of you, or for that member")
+                raise ProtocolError(
+                    RejectionReason.QUOTA, "the relay's storage limit for this sender or recipient has been reached"
+                )
         for key in self._usage_bytes:
             if key in limits or not key[0]:
                 self._usage_bytes[key] += size

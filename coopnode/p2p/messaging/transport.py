@@ -49,17 +49,17 @@ class MessageTransport:
 
     async def post(self, addresses: Iterable[PeerAddressRow], path: str, body: bytes, *, wait_s: float = 0) -> bytes:
         """Post to each address in turn and return the first response body. Raises PeerUnreachableError."""
-        reason = "its node cannot be called from outside"
+        reason = "the recipient's node has no public address"
         for address in addresses:
             try:
                 return await self._post_to_address(address, path, body, wait_s)
             except AddressNotAllowedError as error:
-                reason = f"its address is not called from here: {error}"
+                reason = f"the recipient's address is not allowed: {error}"
             except TimeoutError:
-                reason = "its node does not answer"
+                reason = "the recipient's node timed out"
             except (aiohttp.ClientError, OSError, ValueError) as error:
-                log.debug("nothing came from %s: %s", address.url, error)
-                reason = "its node cannot be reached" if not isinstance(error, ValueError) else str(error)
+                log.debug("Request to %s failed: %s", address.url, error)
+                reason = "the recipient's node cannot be reached" if not isinstance(error, ValueError) else str(error)
         raise PeerUnreachableError(reason)
 
     async def _post_to_address(self, address: PeerAddressRow, path: str, body: bytes, wait_s: float) -> bytes:
@@ -72,12 +72,12 @@ class MessageTransport:
             url, data=io.BytesIO(body), headers=headers, timeout=timeout, allow_redirects=False
         ) as response:
             if response.status != 200 or "Content-Encoding" in response.headers:
-                raise ValueError(f"its node answers with status {response.status}")
+                raise ValueError(f"the recipient's node responded with status {response.status}")
             data = bytearray()
             async for chunk in response.content.iter_any():
                 data += chunk
                 if len(data) > MAX_PACKET_BATCH_BYTES:
-                    raise ValueError("its node sends more than was asked for")
+                    raise ValueError("the response from the recipient's node is too large")
             return bytes(data)
 
     def _get_client(self, policy: AddressPolicy) -> aiohttp.ClientSession:

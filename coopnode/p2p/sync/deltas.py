@@ -32,7 +32,7 @@ class DeltasTooLargeError(Exception):
 def mark_desync(tx: Transaction, stream: StreamId) -> None:
     """Record that an author's own deltas do not produce the root they signed."""
     stream_state = tx.catalogs.get_or_create_stream(stream)
-    tx.catalogs.set_desync(stream_state, "the author's operations do not lead to its signed root")
+    tx.catalogs.set_desync(stream_state, "the author's deltas do not produce the signed root")
 
 
 def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segments: DeltaSegments) -> DeltaResult:
@@ -43,15 +43,13 @@ def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segment
     """
     stream_state = tx.catalogs.get_or_create_stream(head.stream)
     if stream_state.head != current.signed.to_bytes():
-        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the state has changed meanwhile")
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the local state changed during the sync")
     changed: dict[str, CollectionChanges] = {}
     since_rev = current.version.rev
     inflated_bytes = 0
     for rev, compressed in segments:
         if not since_rev < rev <= head.version.rev:
-            raise ProtocolError(
-                RejectionReason.ROOT_MISMATCH, "the operations do not lead to the head that came with them"
-            )
+            raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the deltas do not lead to the accompanying head")
         bodies = inflate_segment(compressed)
         inflated_bytes += sum(map(len, bodies.values()))
         if inflated_bytes > MAX_INFLATED_DELTA_BYTES:
@@ -60,7 +58,7 @@ def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segment
         if (since_rev, rev) == (head.since_rev, head.version.rev) and chunks.summarize_delta(
             bodies
         ) != _get_signed_summary(head):
-            raise ProtocolError(RejectionReason.OPS_MISMATCH, "the operations are not those that the author signed")
+            raise ProtocolError(RejectionReason.OPS_MISMATCH, "the deltas differ from those the author signed")
         stream_state, segment_changes = tx.catalogs.apply_deltas(stream_state, ops)
         for name, change in segment_changes.items():
             changed.setdefault(name, CollectionChanges()).merge(change)
@@ -69,7 +67,7 @@ def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segment
         )
         since_rev = rev
     if stream_state.root != head.state_root or since_rev != head.version.rev:
-        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the operations do not lead to the signed root")
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the deltas do not produce the signed root")
     return changed, tx.catalogs.set_head(stream_state, head.signed.to_bytes())
 
 

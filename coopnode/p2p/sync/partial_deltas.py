@@ -42,20 +42,20 @@ def apply_partial_deltas(tx: Transaction, walk: TrieSync, current: SignedHead, s
         stream_state.head != current.signed.to_bytes()
         or walk.skipped_collections.keys() != stream_state.remote_summaries.keys()
     ):
-        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the state has changed meanwhile")
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the local state changed during the sync")
     changed: dict[str, CollectionChanges] = {}
     inflated_bytes = 0
     for _, compressed in segments:
         bodies = inflate_segment(compressed, exclude=walk.skipped_collections)
         inflated_bytes += sum(map(len, bodies.values()))
         if inflated_bytes > MAX_INFLATED_BYTES:
-            raise ProtocolError(RejectionReason.ROOT_MISMATCH, "so many operations are slower than a walk")
+            raise ProtocolError(RejectionReason.ROOT_MISMATCH, "too many deltas; trie sync is faster")
         stream_state, segment_changes = tx.catalogs.apply_deltas(stream_state, chunks.decode_delta(bodies))
         for name, change in segment_changes.items():
             changed.setdefault(name, CollectionChanges()).merge(change)
     stream_state, _ = tx.catalogs.mark_remote(stream_state, walk.skipped_collections)
     if stream_state.root != walk.head.state_root:
-        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the operations do not lead to the signed root")
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the deltas do not produce the signed root")
     tx.catalogs.discard_staged(stream_state)
     tx.catalogs.delete_deltas(stream_state)  # the stored deltas no longer reach the current head
     return changed, tx.catalogs.set_head(stream_state, walk.head.signed.to_bytes())

@@ -165,7 +165,7 @@ class SyncScheduler:
         if task.cancelled():
             return
         if task.exception() is not None:
-            log.error("a catalogue could not be fetched: %r", task.exception())
+            log.error("Catalog sync failed: %r", task.exception())
             self._jobs.pop(stream, None)
         elif stream in self._jobs:
             self._start_task(stream)  # scheduled again between the task's end and this callback
@@ -361,7 +361,7 @@ class SyncScheduler:
             if deltas.matches_signed_deltas(peer_head, current, segments):
                 # The author's signed deltas do not produce the signed root, so the peer is not at fault.
                 await self._host.write(deltas.mark_desync, peer_head.stream)
-            log.warning("operations did not lead to the signed root: walking the trie")
+            log.warning("Deltas did not produce the signed root; falling back to trie sync")
             return DeltaSyncOutcome.NEEDS_TRIE_SYNC
         await self._finish_delta_sync(StreamSyncResult(peer_head.stream, changed, change_seq), segments)
         return DeltaSyncOutcome.SYNCED
@@ -402,7 +402,7 @@ class SyncScheduler:
             self.bytes_in += trie_sync.bytes_in
         if is_synced and head.record_count >= LOG_THRESHOLD_RECORDS:
             log.info(
-                "fetched a catalogue of %d records from %d peers", head.record_count, len(trie_sync.responses_by_peer)
+                "Synced a catalog of %d records from %d peers", head.record_count, len(trie_sync.responses_by_peer)
             )
         return is_synced, trie_sync.retry_ms, trie_sync.bytes_in > 0
 
@@ -415,9 +415,9 @@ async def _process_response(
     try:
         return await handle_response(connection, task.result())
     except NoResponseError as error:
-        log.debug("%r could not help to bring a catalogue forward: %s", connection, error)
+        log.debug("Delta sync with %r failed: %s", connection, error)
     except ProtocolError as rejection:
-        log.warning("%r gave an answer that was refused: %s", connection, rejection)
+        log.warning("Rejected a response from %r: %s", connection, rejection)
         connection.close(rejection.reason, rejection.detail)
     return DeltaSyncOutcome.UNAVAILABLE
 

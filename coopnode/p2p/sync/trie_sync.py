@@ -212,7 +212,7 @@ class TrieSyncDriver:
                 self._standby.append(connection)
             return
         except NoResponseError as error:
-            log.debug("%r could not give a catalogue: %s", connection, error)
+            log.debug("Trie sync with %r failed: %s", connection, error)
             self._assigner.remove_peer(connection)
             return
         if response.items or response.state:
@@ -239,7 +239,7 @@ class TrieSyncDriver:
         try:
             await self.host.stage_chunks(self.walk.head.stream, stage_in_transaction)
         except ProtocolError as rejection:
-            log.warning("%r gave an answer that was refused: %s", assignment.connection, rejection)
+            log.warning("Rejected a response from %r: %s", assignment.connection, rejection)
             assignment.connection.close(rejection.reason, rejection.detail)
             self._assigner.remove_peer(assignment.connection)
             self._assigner.requeue(assignment.request)
@@ -329,7 +329,7 @@ def _commit_walk(tx: Transaction, walk: TrieSync) -> StreamSyncResult:
     if walk.skipped_collections:
         tx.catalogs.delete_deltas(stream_state)
     if stream_state.root != walk.head.state_root:
-        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "what was fetched does not add up to the signed root")
+        raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the fetched records do not match the signed root")
     return StreamSyncResult(
         stream_state.stream, changed, tx.catalogs.set_head(stream_state, walk.head.signed.to_bytes())
     )

@@ -110,21 +110,21 @@ def decode_chunk(packed: bytes, prefix: str) -> RecordChunk:
     flat = unpack(raw)
     if type(flat) is not list or len(flat) % 2 or len(flat) > 2 * CHUNK_ENTRIES:
         raise ProtocolError(
-            RejectionReason.WRONG_SHAPE, f"a chunk is a list of at most {CHUNK_ENTRIES} keys and values"
+            RejectionReason.WRONG_SHAPE, f"a chunk must be a list of at most {CHUNK_ENTRIES} key-value pairs"
         )
     if not set(map(type, flat)) <= {bytes}:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "a chunk holds bytes and nothing else")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "a chunk may only contain byte strings")
     keys, values = flat[::2], flat[1::2]
     if keys and (max(map(len, keys)) > MAX_KEY_BYTES or min(map(len, keys)) == 0):
-        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key has 1 to {MAX_KEY_BYTES} bytes")
+        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {MAX_KEY_BYTES} bytes long")
     if values and max(map(len, values)) > MAX_VALUE_BYTES:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"a record has at most {MAX_VALUE_BYTES} bytes")
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"a record exceeds {MAX_VALUE_BYTES} bytes")
     key_hashes = [_sha256(key).digest() for key in keys]
     # The hashes are strictly ascending, so only the first and last need a prefix check.
     if any(map(bytes.__ge__, key_hashes, key_hashes[1:])):
         raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the records of a chunk are not in trie order")
     if key_hashes and not (key_hashes[0].hex().startswith(prefix) and key_hashes[-1].hex().startswith(prefix)):
-        raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a record does not belong under the chunk's prefix")
+        raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a record is outside the chunk's prefix")
     entries = b"".join(
         [
             key_hash + _sha256(value).digest() + (len(key) + len(value)).to_bytes(4, "big")
@@ -166,7 +166,7 @@ def summarize_delta(bodies: Mapping[str, bytes]) -> DeltaSummary:
     for name, body in sorted(bodies.items()):
         flat = unpack(body)
         if type(flat) is not list or len(flat) % 2:
-            raise ProtocolError(RejectionReason.WRONG_SHAPE, "operations are a list of keys and values")
+            raise ProtocolError(RejectionReason.WRONG_SHAPE, "a delta must be a list of key-value pairs")
         count = len(flat) // 2
         total += count
         rows.append([name, count, _sha256(body).digest()])
@@ -182,20 +182,20 @@ def decode_delta(bodies: Mapping[str, bytes]) -> dict[str, dict[bytes, bytes | N
         check_collection(name)
         size += len(body)
         if size > MAX_DELTA_BYTES:
-            raise ProtocolError(
-                RejectionReason.TOO_LARGE, f"the operations of a head have at most {MAX_DELTA_BYTES} bytes"
-            )
+            raise ProtocolError(RejectionReason.TOO_LARGE, f"the delta exceeds {MAX_DELTA_BYTES} bytes")
         flat = unpack(body)
         if type(flat) is not list or len(flat) % 2 or not flat:
-            raise ProtocolError(RejectionReason.WRONG_SHAPE, "operations are a list of keys and values")
+            raise ProtocolError(RejectionReason.WRONG_SHAPE, "a delta must be a list of key-value pairs")
         keys, values = flat[::2], flat[1::2]
         _check_operations(keys, values)
         if encode(flat) != body:
-            raise ProtocolError(RejectionReason.NOT_CANONICAL, "the operations are not in their one encoding")
+            raise ProtocolError(RejectionReason.NOT_CANONICAL, "the delta is not canonically encoded")
         total += len(keys)
         delta[name] = dict(zip(keys, values, strict=True))
     if total > MAX_DELTA_OPS:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"a head has at most {MAX_DELTA_OPS} operations, not {total}")
+        raise ProtocolError(
+            RejectionReason.TOO_LARGE, f"a delta may have at most {MAX_DELTA_OPS} operations, got {total}"
+        )
     return delta
 
 
@@ -204,14 +204,12 @@ def _check_operations(keys: list[object], values: list[object]) -> None:
     for key, value in zip(keys, values, strict=True):
         if type(key) is not bytes or not (value is None or type(value) is bytes):
             raise ProtocolError(
-                RejectionReason.WRONG_SHAPE, "an operation is a key in bytes and a value in bytes or nil"
+                RejectionReason.WRONG_SHAPE, "an operation must have a bytes key and a bytes or nil value"
             )
         if not 1 <= len(key) <= MAX_KEY_BYTES:
-            raise ProtocolError(RejectionReason.RECORD_KEY, f"a key has 1 to {MAX_KEY_BYTES} bytes")
+            raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {MAX_KEY_BYTES} bytes long")
         if key <= previous:
-            raise ProtocolError(
-                RejectionReason.NOT_CANONICAL, "operations must be in the order of their keys, each key once"
-            )
+            raise ProtocolError(RejectionReason.NOT_CANONICAL, "operations must be sorted by key, without duplicates")
         if value is not None and len(value) > MAX_VALUE_BYTES:
-            raise ProtocolError(RejectionReason.TOO_LARGE, f"a record has at most {MAX_VALUE_BYTES} bytes")
+            raise ProtocolError(RejectionReason.TOO_LARGE, f"a record exceeds {MAX_VALUE_BYTES} bytes")
         previous = key

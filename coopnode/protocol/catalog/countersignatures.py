@@ -89,7 +89,9 @@ def decode_witness_list(key: bytes, value: bytes) -> WitnessList:
     office, _, rest = key.decode(errors="replace").partition("/")
     member, _, number = rest.partition("/")
     if not office or len(member) != 2 * MEMBER_ID_BYTES or not _HEX.issuperset(member) or not number:
-        raise ProtocolError(RejectionReason.RECORD_KEY, "the key names an office, a member and a part")
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY, "the key must consist of an office, a member ID and a part number"
+        )
     fields = _decode_fields(COUNTERSIGNED, key, value, _LIST_FIELDS)
     joined = fields["marks"]
     digests = frozenset(joined[offset : offset + DIGEST_BYTES] for offset in range(0, len(joined), DIGEST_BYTES))
@@ -111,7 +113,9 @@ def decode_record_copy(author_id: bytes, key: bytes, value: bytes) -> RawRecord:
     fields = _decode_fields(RECORD_COPIES, key, value, _COPY_FIELDS)
     row = fields["collection"], fields["key"], fields["value"]
     if key != make_copy_key(author_id, compute_record_digest(*row)):
-        raise ProtocolError(RejectionReason.RECORD_KEY, "the key names the member and the mark of what is kept")
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY, "the key must consist of the member ID and the digest of the copied record"
+        )
     return row
 
 

@@ -129,16 +129,15 @@ def decode_head(data: bytes) -> SignedHead:
     signed = signing.parse_signed_object(data, MAX_HEAD_BYTES)
     value = decode(signed.body, MAX_HEAD_BYTES)
     if type(value) is list and value and type(value[0]) is int and value[0] != 1:
-        raise ProtocolError(RejectionReason.WRONG_VERSION, f"heads of version {value[0]} are not known here")
+        raise ProtocolError(RejectionReason.WRONG_VERSION, f"unsupported head version {value[0]}")
     row = validation.check_row(value, _ROW)
     if (row[10] == 0) != (row[12] == 0) or row[10] >= row[4]:
         raise ProtocolError(
-            RejectionReason.OUT_OF_RANGE, "a head with operations names an earlier rev, one without names none"
+            RejectionReason.OUT_OF_RANGE,
+            "'since_rev' must be an earlier revision if the head has a delta, and 0 otherwise",
         )
     if row[12] == 0 and (row[11] != ZERO_HASH or row[13] != 0):
-        raise ProtocolError(
-            RejectionReason.OUT_OF_RANGE, "a head without operations has zero bytes for their root, and no size"
-        )
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a head without a delta must have a zero delta root and size")
     return SignedHead(signed, StreamId(row[1], row[2]), StreamVersion(row[3], row[4]), *row[5:14])
 
 
@@ -160,9 +159,9 @@ def check_head_supersedes(new: SignedHead, current: SignedHead | None) -> None:
         return
     if new.version == current.version and new.head_id != current.head_id:
         raise ProtocolError(
-            RejectionReason.EQUIVOCATION, "the author signed two different heads with one epoch and rev"
+            RejectionReason.EQUIVOCATION, "the author signed two different heads with the same epoch and revision"
         )
-    raise ProtocolError(RejectionReason.STALE, "a later head of this stream is known")
+    raise ProtocolError(RejectionReason.STALE, "this head or a newer one is already known")
 
 
 def wins_tie(new: SignedHead, current: SignedHead) -> bool:

@@ -86,7 +86,9 @@ def decode_office_record(author_id: bytes, collection: str, key: bytes, value: b
         or not digits.isdigit()
         or make_office_record_key(subject, int(digits)) != key
     ):
-        raise ProtocolError(RejectionReason.RECORD_KEY, "the key says what it is about, a slash, and the time")
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY, "the key must be a subject and a timestamp separated by a slash"
+        )
     fields = records.decode_record(collection, key, value)
     check_office_record(collection, fields)
     return OfficeRecord(collection, subject, int(digits), author_id, fields)

@@ -63,12 +63,12 @@ class ProofResult:
         if value is not None:
             self.check_value(key, value)
         elif self.entry is not None:
-            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "something that was signed is said not to be there")
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a record reported as absent is in the signed catalog")
 
     def check_value(self, key: bytes, value: bytes) -> None:
         """Raise ProtocolError (proof_mismatch) unless `value` is the one in the signed catalog."""
         if self.entry != trie.make_entry(key, value):
-            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the record is not the one that the author signed")
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the record does not match the signed catalog")
 
 
 def build_record_proof(
@@ -102,7 +102,7 @@ def build_merkle_path(
     while node.count > LEAF_ENTRIES:
         children = [get_summary(key_hex[:depth] + nibble) for nibble in trie.HEX]
         if trie.join_summaries(children) != node:
-            raise InternalError("the summaries of the trie do not belong together")
+            raise InternalError("the trie summaries are inconsistent")
         position = int(key_hex[depth], 16)
         levels.append([node.count, node.size, _get_sibling_hashes([child.hash for child in children], position)])
         node = children[position]
@@ -120,11 +120,11 @@ def verify_record_proof(proof: bytes, head: SignedHead, collection: str, key: by
     collections = {name: trie.SubtreeSummary(count, size, root) for name, count, size, root in rows}
     names = [row[0] for row in rows]
     if names != sorted(set(names)) or trie.compute_state_root(collections) != head.state_root:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the collections are not those that the author signed")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the collections do not match the signed state root")
     expected = collections.get(collection, trie.EMPTY_SUMMARY)
     actual, result = compute_root(levels, leaf, key)
     if actual != expected:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the path does not lead to the signed root")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the Merkle path does not match the signed root")
     return result
 
 
@@ -136,12 +136,14 @@ def compute_root(levels: list[list[Any]], leaf: bytes, key: bytes) -> tuple[trie
     depth, key_hex = len(levels), _sha256(key).hexdigest()
     entry_count = trie.count_entries(leaf)
     if len(leaf) % trie.ENTRY_BYTES or entry_count > LEAF_ENTRIES:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, f"a leaf holds at most {LEAF_ENTRIES} entries of 68 bytes")
+        raise ProtocolError(
+            RejectionReason.PROOF_MISMATCH, f"a leaf must have at most {LEAF_ENTRIES} entries of 68 bytes"
+        )
     hashes = [leaf[i : i + 32] for i in range(0, len(leaf), trie.ENTRY_BYTES)]
     if any(low >= high for low, high in pairwise(hashes)):
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the entries of the leaf are not in order")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the leaf's entries are not sorted")
     if any(not key_hash.hex().startswith(key_hex[:depth]) for key_hash in hashes):
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the leaf is not where the key belongs")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the leaf is not on the key's path")
     node = trie.SubtreeSummary(
         entry_count,
         trie.sum_entry_sizes(leaf),
@@ -150,7 +152,7 @@ def compute_root(levels: list[list[Any]], leaf: bytes, key: bytes) -> tuple[trie
     for level in range(depth - 1, -1, -1):
         count, size, siblings = levels[level]
         if count <= LEAF_ENTRIES or count < node.count or size < node.size:
-            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the counts on the path contradict each other")
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the counts on the Merkle path are inconsistent")
         node = trie.SubtreeSummary(
             count, size, _hash_with_siblings(node.hash, siblings, int(key_hex[level], 16), count, size)
         )

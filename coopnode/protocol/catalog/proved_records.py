@@ -86,6 +86,6 @@ def decode_proved_records(data: bytes) -> ProvedRecordBundle:
     rows = []
     for index, collection, key, record, proof in value[3]:
         if index >= len(decoded_heads):
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a row names a head that is not there")
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a record refers to a head that is not in the bundle")
         rows.append(ProvedRecord(decoded_heads[index], collection, key, record, proof))
     return ProvedRecordBundle(value[1], tuple(rows))

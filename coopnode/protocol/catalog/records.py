@@ -65,17 +65,20 @@ def check_collection(name: Any) -> None:
         or name[0] not in _LOWER
         or not _NAME_CHARS.issuperset(name)
     ):
-        raise ProtocolError(RejectionReason.RECORD_KEY, "a collection is named by 1 to 32 of a-z, 0-9 and '-'")
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY,
+            "a collection name must be 1 to 32 characters from a-z, 0-9 and '-', starting with a letter",
+        )
 
 
 def check_sku(sku: str) -> None:
     """Raise ProtocolError (record_key) if the SKU is empty, too long, padded or has control characters."""
     size = _utf8_length(sku)
     if not 1 <= size <= MAX_SKU_BYTES:
-        raise ProtocolError(RejectionReason.RECORD_KEY, f"a sku has 1 to {MAX_SKU_BYTES} bytes, not {size}")
+        raise ProtocolError(RejectionReason.RECORD_KEY, f"a SKU must be 1 to {MAX_SKU_BYTES} bytes long, not {size}")
     if sku != sku.strip() or (not sku.isprintable() and any(map(validation.is_control, sku))):
         raise ProtocolError(
-            RejectionReason.RECORD_KEY, "a sku may not begin or end with a space, nor hold control characters"
+            RejectionReason.RECORD_KEY, "a SKU must not start or end with a space or contain control characters"
         )
 
 
@@ -90,7 +93,8 @@ def make_stock_key(sku: str, location: str = "") -> bytes:
     check_sku(sku)
     if _utf8_length(location) > MAX_LOCATION_BYTES or any(map(validation.is_control, location)):
         raise ProtocolError(
-            RejectionReason.RECORD_KEY, f"a location has at most {MAX_LOCATION_BYTES} bytes, no control characters"
+            RejectionReason.RECORD_KEY,
+            f"a location must be at most {MAX_LOCATION_BYTES} bytes long, without control characters",
         )
     return f"{sku}\0{location}".encode()
 
@@ -100,22 +104,24 @@ def split_stock_key(key: bytes) -> tuple[str, str]:
     text = _decode_key(key)
     sku, separator, location = text.partition("\0")
     if not separator or make_stock_key(sku, location) != key:
-        raise ProtocolError(RejectionReason.RECORD_KEY, "a stock key is a sku, a zero byte and a location")
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY, "a stock key must be a SKU and a location separated by a zero byte"
+        )
     return sku, location
 
 
 def check_record_key(collection: str, key: Any) -> None:
     """Raise ProtocolError (record_key) if the key is invalid for the collection."""
     if type(key) is not bytes or not 1 <= len(key) <= MAX_KEY_BYTES:
-        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key has 1 to {MAX_KEY_BYTES} bytes")
+        raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {MAX_KEY_BYTES} bytes long")
     if collection in (LISTING, "pool"):
         check_sku(_decode_key(key))
     elif collection == STOCK:
         split_stock_key(key)
     elif collection == PROFILE and key != PROFILE_KEY:
-        raise ProtocolError(RejectionReason.RECORD_KEY, "a member has one profile, under the key 'self'")
+        raise ProtocolError(RejectionReason.RECORD_KEY, "the profile key must be 'self'")
     elif collection == TESTIMONIAL and not (len(key) == 16 and _HEX.issuperset(key)):
-        raise ProtocolError(RejectionReason.RECORD_KEY, "a reference has the first 16 hex digits of its id as key")
+        raise ProtocolError(RejectionReason.RECORD_KEY, "a testimonial's key must be the first 16 hex digits of its ID")
 
 
 def decode_record(collection: str, key: bytes, value: bytes) -> dict[str, Any]:
@@ -201,7 +207,7 @@ def encode_record(collection: str, key: bytes, value: dict[str, Any]) -> bytes:
     encoded = encode(value)
     if len(encoded) > MAX_VALUE_BYTES:
         raise ProtocolError(
-            RejectionReason.TOO_LARGE, f"a record has at most {MAX_VALUE_BYTES} bytes, not {len(encoded)}"
+            RejectionReason.TOO_LARGE, f"a record may have at most {MAX_VALUE_BYTES} bytes, not {len(encoded)}"
         )
     return encoded
 
@@ -210,20 +216,20 @@ def _utf8_length(text: str) -> int:
     try:
         return len(text.encode())
     except UnicodeEncodeError as error:
-        raise ProtocolError(RejectionReason.RECORD_KEY, "a key is text that UTF-8 can hold") from error
+        raise ProtocolError(RejectionReason.RECORD_KEY, "the key cannot be encoded as UTF-8") from error
 
 
 def _decode_key(key: bytes) -> str:
     try:
         return key.decode()
     except UnicodeDecodeError as error:
-        raise ProtocolError(RejectionReason.RECORD_KEY, "the key is not UTF-8") from error
+        raise ProtocolError(RejectionReason.RECORD_KEY, "the key is not valid UTF-8") from error
 
 
 def _validate_price_tiers(value: Any, name: str) -> None:
     _PRICE_TIERS(value, name)
     if any(low[0] >= high[0] for low, high in pairwise(value)):
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must begin with the fewest packs")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must be sorted by ascending quantity")
 
 
 _PRICE_TIERS = validation.array(
@@ -397,38 +403,36 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
 # Cross-field checks use only field names, given as the map itself or as a tuple.
 def _check_price_currency(value: Collection[str]) -> None:
     if ("price_minor" in value) != ("currency" in value):
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_minor' and 'currency' go together")
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_minor' and 'currency' must be set together")
     if "price_steps" in value and "price_minor" not in value:
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_steps' need a 'price_minor'")
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_steps' requires 'price_minor'")
 
 
 def _check_money_currency(value: Collection[str]) -> None:
     if "currency" not in value and not _MONEY_FIELDS.isdisjoint(value):
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "an amount of money needs a 'currency'")
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "an amount of money requires 'currency'")
 
 
 def _check_discount_type(value: Collection[str]) -> None:
     if ("off_bp" in value) == ("each_minor" in value) or ("each_minor" in value) != ("currency" in value):
         raise ProtocolError(
-            RejectionReason.RECORD_VALUE, "a discount says either 'off_bp', or 'each_minor' with its 'currency'"
+            RejectionReason.RECORD_VALUE, "a discount must have either 'off_bp', or 'each_minor' with 'currency'"
         )
 
 
 def _check_budget_currency(value: Collection[str]) -> None:
     if ("budget_minor" in value) != ("currency" in value):
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "'budget_minor' and 'currency' go together")
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'budget_minor' and 'currency' must be set together")
 
 
 def _check_related_listing(value: Collection[str]) -> None:
     if ("goes" in value) != ("of" in value):
-        raise ProtocolError(
-            RejectionReason.RECORD_VALUE, "'goes' says how, and 'of' with which article: they go together"
-        )
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'goes' and 'of' must be set together")
 
 
 def _check_stock_type(value: Collection[str]) -> None:
     if ("quantity_milli" in value) == ("available" in value):
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "stock says either 'quantity_milli' or 'available'")
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "stock must have either 'quantity_milli' or 'available'")
 
 
 _MONEY_FIELDS = frozenset({"fee_minor", "free_from_minor", "minimum_minor", "per_km_minor", "per_stop_minor"})

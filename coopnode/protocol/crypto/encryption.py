@@ -54,7 +54,7 @@ def wrap_key(content_key: bytes, public_key: bytes, info: bytes) -> bytes:
     try:
         return _SUITE.encrypt(content_key, X25519PublicKey.from_public_bytes(public_key), info=info)
     except ValueError as error:  # With a low-order point anyone could decrypt the message.
-        raise ProtocolError(RejectionReason.BAD_KEY, "nothing can be sealed with this mail key") from error
+        raise ProtocolError(RejectionReason.BAD_KEY, "the recipient's encryption key is invalid") from error
 
 
 def unwrap_key(wrapped: bytes, private_key: bytes, info: bytes) -> bytes:
@@ -66,4 +66,4 @@ def unwrap_key(wrapped: bytes, private_key: bytes, info: bytes) -> bytes:
 
 
 def _decryption_error() -> ProtocolError:
-    return ProtocolError(RejectionReason.NOT_OPENED, "the letter does not open with this key")
+    return ProtocolError(RejectionReason.NOT_OPENED, "the message cannot be decrypted with this key")

@@ -106,7 +106,7 @@ class MemberIdentity:
         if self.is_frozen and epoch > self.current.epoch:
             raise ProtocolError(
                 RejectionReason.IDENTITY_FROZEN,
-                "two key changes of equal rank contradict each other; a vote must settle it",
+                "the identity has two conflicting key changes of equal priority; a vote must resolve the fork",
             )
         signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))
 
@@ -165,7 +165,10 @@ def decode_identity_statement(data: bytes) -> IdentityStatement:
     for key in (*value["rotation"], value["key"]):
         keys.check_point(key)
     if (value["seq"] == 0) != (value["prev"] is None):
-        raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "only the first statement of an identity has no predecessor")
+        raise ProtocolError(
+            RejectionReason.NOT_SUCCESSOR,
+            "the first identity statement must have no predecessor, and all others must have one",
+        )
     signing.verify_object(signed, IDENTITY_DOMAIN, NO_COOP, value["by"])
     return IdentityStatement(
         signed=signed,
@@ -187,19 +190,20 @@ def get_signer_priority(statement: IdentityStatement, previous: IdentityStatemen
     key, which a finalized block may still authorize.
     """
     if statement.prev != previous.statement_id:
-        raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the statement does not follow the one that it names")
+        raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the statement names a different predecessor")
     if statement.epoch <= previous.epoch:
-        raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "a key change must begin a later epoch")
+        raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "a key change must start a later epoch")
     if statement.seq != previous.seq + 1:
         raise ProtocolError(
-            RejectionReason.UNSETTLED, "the statement has not the next number, so it holds only if a vote says so"
+            RejectionReason.UNSETTLED,
+            "the statement has the wrong sequence number and is only valid if approved by vote",
         )
     if previous.next_hash is not None and hashlib.sha256(statement.signer_key).digest() == previous.next_hash:
         return 0
     if statement.signer_key in previous.rotation:
         return 1 + previous.rotation.index(statement.signer_key)
     raise ProtocolError(
-        RejectionReason.UNSETTLED, "the signing key has no right to change this identity, unless a vote gives it one"
+        RejectionReason.UNSETTLED, "the signing key is not authorized to change this identity unless approved by vote"
     )
 
 
@@ -227,9 +231,7 @@ def resolve_identity(
         candidate for candidate in by_id.values() if candidate.seq == 0 and member_id in (None, candidate.member_id)
     ]
     if len(roots) != 1:
-        raise ProtocolError(
-            RejectionReason.NOT_SUCCESSOR, "the first statement of the identity is missing, or there are several"
-        )
+        raise ProtocolError(RejectionReason.NOT_SUCCESSOR, "the identity must have exactly one first statement")
     (first,) = roots
     check_first_statement(first)
     recorded_path = _get_ancestry(by_id, recorded_id)

@@ -50,9 +50,11 @@ def verify_signature(public_key: bytes, signature: bytes, message: bytes) -> Non
         check_point(signature[:32])
         key.verify(signature, message)
     except ProtocolError as error:
-        raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the signature's R is not acceptable") from error
+        raise ProtocolError(
+            RejectionReason.BAD_SIGNATURE, "the signature's R is non-canonical or of low order"
+        ) from error
     except InvalidSignature as error:
-        raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the signature does not belong to these bytes") from error
+        raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the signature does not match the data") from error
 
 
 def sign(seed: bytes, message: bytes) -> bytes:
@@ -72,7 +74,7 @@ def compute_key_id(public: bytes) -> bytes:
 
 def _load_private_key(seed: bytes) -> Ed25519PrivateKey:
     if len(seed) != SEED_BYTES:
-        raise InternalError("an Ed25519 seed has 32 bytes")
+        raise InternalError("an Ed25519 seed must be 32 bytes long")
     return Ed25519PrivateKey.from_private_bytes(seed)
 
 

@@ -38,7 +38,7 @@ class SignedObject:
 def parse_signed_object(data: bytes, max_body_bytes: int) -> SignedObject:
     """Split data into signature and body. Raises ProtocolError (truncated, too_large)."""
     if len(data) <= keys.SIGNATURE_BYTES:
-        raise ProtocolError(RejectionReason.TRUNCATED, "a signed object is longer than its signature")
+        raise ProtocolError(RejectionReason.TRUNCATED, "a signed object must be longer than its signature")
     if len(data) > keys.SIGNATURE_BYTES + max_body_bytes:
         raise ProtocolError(RejectionReason.TOO_LARGE, f"a body may have at most {max_body_bytes} bytes")
     return SignedObject(data[: keys.SIGNATURE_BYTES], data[keys.SIGNATURE_BYTES :])
@@ -47,7 +47,7 @@ def parse_signed_object(data: bytes, max_body_bytes: int) -> SignedObject:
 def build_signing_input(domain: str, coop_id: bytes, body: bytes) -> bytes:
     """Return the bytes covered by a signature."""
     if len(coop_id) != COOP_ID_BYTES:
-        raise InternalError("a co-op id has 32 bytes")
+        raise InternalError("a co-op ID must be 32 bytes long")
     return b"coopnode/" + domain.encode() + b"/v1\0" + coop_id + body
 
 

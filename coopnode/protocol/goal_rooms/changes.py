@@ -118,7 +118,7 @@ def _check_metrics(value: Any, name: str) -> None:
         lambda metric, _: validation.check_fields(metric, _METRIC_REQUIRED, _METRIC_OPTIONAL), 0, MAX_MEASURES
     )(value, name)
     if len({metric["name"] for metric in value}) < len(value):
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must name each measure once")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must not contain duplicate metric names")
 
 
 def _check_terms(value: Any, name: str) -> None:
@@ -128,7 +128,9 @@ def _check_terms(value: Any, name: str) -> None:
         {"problem": _TEXT, "constraints": _TEXT, "budget_minor": _AMOUNT, "currency": records.validate_currency},
     )
     if ("budget_minor" in value) != ("currency" in value):
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}': 'budget_minor' and 'currency' go together")
+        raise ProtocolError(
+            RejectionReason.WRONG_SHAPE, f"'{name}': 'budget_minor' and 'currency' must be given together"
+        )
 
 
 _FIELDS: dict[ChangeKind, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]] = {
@@ -287,9 +289,9 @@ def validate_change(change: Mapping[str, Any]) -> ChangeKind:
     """
     raw_kind = change.get("do")
     if type(raw_kind) is not str:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'do' must be a text")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'do' must be a string")
     if raw_kind not in set(ChangeKind):
-        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "such a change is not known here")
+        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "unknown change kind")
     kind = ChangeKind(raw_kind)
     required, optional = _FIELDS[kind]
     validation.check_fields({name: value for name, value in change.items() if name != "do"}, required, optional)
@@ -307,20 +309,20 @@ def _check_put(change: Mapping[str, Any]) -> None:
     """Validate an item change against the schema of its kind."""
     schema = ITEM_SCHEMAS.get(change["what"])
     if schema is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "such things are not known here")
+        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "unknown item kind")
     fields = change.get("set", {})
     if len(fields) > MAX_ROOM_ITEM_FIELDS:
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"a thing has at most {MAX_ROOM_ITEM_FIELDS} fields")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"an item can have at most {MAX_ROOM_ITEM_FIELDS} fields")
     for name, value in fields.items():
         check = validation.boolean if name == DELETED_FIELD else schema.fields.get(name)
         if check is None and schema.rows is not None and name.startswith(ROW_PREFIX):
             _NAME(name.removeprefix(ROW_PREFIX), "row")
             check = schema.rows
         if check is None:
-            raise ProtocolError(RejectionReason.WRONG_SHAPE, f"{name[:40]!a} is not a field here")
+            raise ProtocolError(RejectionReason.WRONG_SHAPE, f"unknown field {name[:40]!a}")
         check(value, name)
     for operation in ("add", "drop"):
         for name, values in change.get(operation, {}).items():
             if name not in schema.lists:
-                raise ProtocolError(RejectionReason.WRONG_SHAPE, f"{name[:40]!a} is not a list here")
+                raise ProtocolError(RejectionReason.WRONG_SHAPE, f"unknown list {name[:40]!a}")
             validation.array(schema.lists[name], 1, MAX_SET_ITEMS)(values, name)

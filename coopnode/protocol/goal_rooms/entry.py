@@ -108,10 +108,11 @@ def decode_entry(data: bytes) -> RoomEntry:
     validation.check_version(value, "an entry")
     validation.check_fields(value, _FIELDS)
     if any(previous >= current for previous, current in pairwise(value["after"])):
-        raise ProtocolError(RejectionReason.NOT_CANONICAL, "'after' names each entry once, in order")
+        raise ProtocolError(RejectionReason.NOT_CANONICAL, "'after' must be sorted and free of duplicates")
     if (value["room"] is None) != (not value["after"]):
         raise ProtocolError(
-            RejectionReason.WRONG_SHAPE, "the first entry of a room names neither room nor entries, all others both"
+            RejectionReason.WRONG_SHAPE,
+            "the first entry must have neither a room nor parents; all others must have both",
         )
     return RoomEntry(
         signed,
@@ -134,7 +135,7 @@ def verify_entry(entry: RoomEntry, coop_id: bytes, identity: MemberIdentity) -> 
     """
     identity.verify(entry.signed, ROOM_ENTRY_KIND, coop_id, entry.epoch)
     if entry.key_number > identity.current.epoch // EPOCHS_PER_KEY:
-        raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "its epoch is left to the next key of its author")
+        raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "the epoch is reserved for the author's next key")
 
 
 # Payloads
@@ -146,10 +147,12 @@ def encode_payload(changes: Iterable[Mapping[str, Any]], salt: bytes) -> bytes:
     Raises ProtocolError: too_large.
     """
     if len(salt) != SALT_BYTES:
-        raise InternalError("a salt has 16 bytes")
+        raise InternalError("the salt must be 16 bytes")
     payload = salt + encode([dict(change) for change in changes])
     if len(payload) > MAX_ENTRY_TEXT_BYTES:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"an entry has at most {MAX_ENTRY_TEXT_BYTES} bytes of words")
+        raise ProtocolError(
+            RejectionReason.TOO_LARGE, f"an entry's payload can have at most {MAX_ENTRY_TEXT_BYTES} bytes"
+        )
     return payload
 
 
@@ -171,9 +174,9 @@ def check_payload(entry: RoomEntry, payload: bytes | None) -> None:
     on this one. Raises ProtocolError: wrong_shape or proof_mismatch.
     """
     if payload is None and not entry.is_chat:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the words of this entry are missing")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the entry's payload is missing")
     if payload is not None and hashlib.sha256(payload).digest() != entry.payload_hash:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the words do not belong to this entry")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the payload does not match the entry")
 
 
 def decode_payload(entry: RoomEntry, payload: bytes) -> list[dict[str, Any]]:

@@ -109,9 +109,11 @@ class EntryExclusions:
         if any(
             later > key_number and self._causal_order.has_seen_any(entry.entry_id, mask) for later, mask in uses.items()
         ):
-            return ProtocolError(RejectionReason.SUPERSEDED, "its author had changed its key before")
+            return ProtocolError(RejectionReason.SUPERSEDED, "the author had already changed their key")
         if self._is_excluded(member_id, key_number, self._causal_order.get_bit(entry.entry_id).bit_length() - 1):
-            return ProtocolError(RejectionReason.SUPERSEDED, "it is signed with a key that its author has replaced")
+            return ProtocolError(
+                RejectionReason.SUPERSEDED, "the entry is signed with a key that its author has replaced"
+            )
         return None
 
     def check_author(self, entry: RoomEntry) -> None:
@@ -123,16 +125,16 @@ class EntryExclusions:
             return
         participant, causal_order = self._room.participants.get(entry.author), self._causal_order
         if participant is None or not causal_order.has_seen(entry.entry_id, participant.join_entry_id):
-            raise ProtocolError(RejectionReason.NOT_A_PARTY, "its author is not in this room")
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "the author is not in this room")
         if participant.leave_entry_id is not None and causal_order.has_seen(entry.entry_id, participant.leave_entry_id):
-            raise ProtocolError(RejectionReason.NOT_A_PARTY, "its author has left this room")
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "the author has left this room")
         departures = causal_order.filter_unseen(
             participant.join_entry_id,
             causal_order.filter_unseen(entry.entry_id, self._room.departures.get(entry.author, 0)),
         )
         if departures and departures & ~self._get_descendants(causal_order.get_bit(entry.entry_id).bit_length() - 1):
             raise ProtocolError(
-                RejectionReason.NOT_A_PARTY, "its author had gone from this room before anybody had seen this"
+                RejectionReason.NOT_A_PARTY, "the author left this room before anyone had seen this entry"
             )
 
 

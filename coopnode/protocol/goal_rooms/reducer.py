@@ -163,7 +163,7 @@ def _decode_changes(room_entry: RoomEntry, payload: bytes | None) -> list[dict[s
     except ProtocolError as error:
         return error
     if room_entry.is_chat and not changes.is_chat_only(decoded):
-        return ProtocolError(RejectionReason.WRONG_SHAPE, "it is no talk, and says that it is")
+        return ProtocolError(RejectionReason.WRONG_SHAPE, "the entry is marked as chat but contains other changes")
     return decoded
 
 
@@ -173,7 +173,7 @@ def _decode_changes(room_entry: RoomEntry, payload: bytes | None) -> list[dict[s
 def _apply_create(step: _ReducerStep, change: RoomChange) -> None:
     room = step.room
     if step.entry.parents or room.participants:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "a room begins once")
+        raise ProtocolError(RejectionReason.WRONG_TURN, "the room has already been created")
     room.title, room.rfq_key = change["title"], change.get("wanted", "")
     room.participants[step.author] = RoomParticipant(
         step.author, change["name"], RoomRole.BUYER, RoomHistoryAccess.ALL, step.entry.entry_id
@@ -184,20 +184,21 @@ def _apply_invite(step: _ReducerStep, change: RoomChange) -> None:
     step.require_buyer("invite")
     room, party = step.room, change["who"]
     if room.get_active_participant(party) is not None:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "whoever is invited is here already")
+        raise ProtocolError(RejectionReason.WRONG_TURN, "the invitee is already in the room")
     if party not in room.participants and len(room.participants) >= MAX_ROOM_TOTAL_PARTICIPANTS:
         raise ProtocolError(
-            RejectionReason.TOO_MUCH, f"{MAX_ROOM_TOTAL_PARTICIPANTS} people have been in this room: begin a new one"
+            RejectionReason.TOO_MUCH,
+            f"this room has reached its lifetime limit of {MAX_ROOM_TOTAL_PARTICIPANTS} participants; open a new one",
         )
     if sum(participant.is_active for participant in room.participants.values()) >= MAX_ROOM_PARTICIPANTS:
-        raise ProtocolError(RejectionReason.TOO_MUCH, f"a room has at most {MAX_ROOM_PARTICIPANTS} people")
+        raise ProtocolError(RejectionReason.TOO_MUCH, f"a room can have at most {MAX_ROOM_PARTICIPANTS} participants")
     room.participants[party] = RoomParticipant(
         party, change["name"], RoomRole(change["role"]), RoomHistoryAccess(change["past"]), step.entry.entry_id
     )
 
 
 def _apply_remove(step: _ReducerStep, change: RoomChange) -> None:
-    step.require_buyer("remove others")
+    step.require_buyer("remove participants")
     _end_participation(step, change["who"], change["why"])
 
 
@@ -208,7 +209,7 @@ def _apply_leave(step: _ReducerStep, change: RoomChange) -> None:
 def _end_participation(step: _ReducerStep, party: bytes, reason: str) -> None:
     participant = step.room.get_active_participant(party)
     if participant is None or party == step.room.buyer:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "only others than the buyer, who are here, can leave")
+        raise ProtocolError(RejectionReason.WRONG_TURN, "only current participants other than the buyer can leave")
     step.room.participants[party] = replace(participant, leave_entry_id=step.entry.entry_id, leave_reason=reason)
 
 
@@ -223,7 +224,7 @@ def _apply_propose(step: _ReducerStep, change: RoomChange) -> None:
     _check_open(step)
     room_entry, room = step.entry, step.room
     if room_entry.entry_id in room.proposals:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "an entry makes one proposal")
+        raise ProtocolError(RejectionReason.TOO_MUCH, "an entry can contain only one proposal")
     room.proposals[room_entry.entry_id] = GoalProposal(
         room_entry.entry_id, room_entry.author, room_entry.at_ms, change["terms"], change.get("why", "")
     )
@@ -237,7 +238,7 @@ def _apply_agree(step: _ReducerStep, change: RoomChange) -> None:
     if proposal is None or not step.has_seen(change["proposal"]):
         raise ProtocolError(RejectionReason.WRONG_QUOTE, "there is no such proposal")
     if step.author not in step.room.signers:
-        raise ProtocolError(RejectionReason.NOT_ENTITLED, "goal and measures are signed by the buyer and the sellers")
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the buyer and the sellers can sign the goal")
     _sign_proposal(step, proposal)
 
 
@@ -256,7 +257,7 @@ def _apply_decline(step: _ReducerStep, change: RoomChange) -> None:
     if proposal is None or not step.has_seen(change["proposal"]):
         raise ProtocolError(RejectionReason.WRONG_QUOTE, "there is no such proposal")
     if proposal.is_adopted:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "all have signed it: propose something else")
+        raise ProtocolError(RejectionReason.WRONG_TURN, "the proposal has already been adopted; make a new one")
     proposal.agreed.pop(step.author, None)
     proposal.declined[step.author] = change["why"]
 
@@ -269,7 +270,7 @@ def _adopt_if_signed(room: GoalRoom) -> None:
 
 
 def _apply_close(step: _ReducerStep, change: RoomChange) -> None:
-    step.require_buyer("say that it has ended")
+    step.require_buyer("close the goal")
     _check_open(step)
     room, room_entry = step.room, step.entry
     terms = None if room.adopted_proposal is None else room.adopted_proposal.terms
@@ -279,10 +280,10 @@ def _apply_close(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _apply_next_goal(step: _ReducerStep, change: RoomChange) -> None:
-    step.require_buyer("begin the next goal")
+    step.require_buyer("start the next goal")
     room = step.room
     if room.outcome is None:
-        raise ProtocolError(RejectionReason.WRONG_TURN, "the goal before has not ended")
+        raise ProtocolError(RejectionReason.WRONG_TURN, "the current goal is still open")
     room.past_outcomes.append(room.outcome)
     room.outcome, room.adopted_proposal, room.title = None, None, change["title"]
     for proposal_id in room.last_signed.values():
@@ -291,9 +292,9 @@ def _apply_next_goal(step: _ReducerStep, change: RoomChange) -> None:
 
 
 def _apply_testimonial(step: _ReducerStep, change: RoomChange) -> None:
-    step.require_buyer("vouch for others")
+    step.require_buyer("write testimonials")
     if change["who"] not in step.room.participants:
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "nobody like this was in the room")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "this person was never in the room")
     step.room.testimonials.setdefault(change["who"], []).append(change["reference"])
 
 
@@ -319,19 +320,17 @@ def _apply_put(step: _ReducerStep, change: RoomChange) -> None:
     schema, fields = ITEM_SCHEMAS[change["what"]], change.get("set", {})
     if item is None:
         if schema.required_field not in fields:
-            raise ProtocolError(
-                RejectionReason.WRONG_SHAPE, f"the first word about a thing says its '{schema.required_field}'"
-            )
+            raise ProtocolError(RejectionReason.WRONG_SHAPE, f"a new item must have a '{schema.required_field}'")
         if room.item_counts.get(step.member_id, 0) >= MAX_ROOM_ITEMS_PER_MEMBER:
             raise ProtocolError(
-                RejectionReason.TOO_MUCH, f"one member adds at most {MAX_ROOM_ITEMS_PER_MEMBER} things to a room"
+                RejectionReason.TOO_MUCH, f"a member can add at most {MAX_ROOM_ITEMS_PER_MEMBER} items to a room"
             )
         item = RoomItem(change["what"], key, step.author, step.entry.at_ms)
     if item.kind != change["what"]:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"this is a {item.kind}")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"this item's kind is '{item.kind}'")
     _check_permissions(step, item, fields)
     if len(item.fields.keys() | fields.keys()) > MAX_ROOM_ITEM_FIELDS:
-        raise ProtocolError(RejectionReason.TOO_MUCH, f"a thing has at most {MAX_ROOM_ITEM_FIELDS} fields")
+        raise ProtocolError(RejectionReason.TOO_MUCH, f"an item can have at most {MAX_ROOM_ITEM_FIELDS} fields")
     _check_lists(step, item, change)
     if key not in room.items:
         room.item_counts[step.member_id] = room.item_counts.get(step.member_id, 0) + 1
@@ -383,9 +382,9 @@ def _check_permissions(step: _ReducerStep, item: RoomItem, fields: Mapping[str, 
     if item.kind == SCENARIO and "chosen" in fields:
         step.require_buyer("choose a scenario")
     if item.kind == RENEWAL and not fields.keys().isdisjoint(("answer", "for_ms")):
-        step.require_buyer("say what becomes of it")
+        step.require_buyer("decide on a renewal")
     if item.kind == PROMISE and "taken" in fields and item.get("who") != step.author:
-        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only who is to deliver can say whether it does")
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the assignee can accept or decline a promise")
 
 
 def _check_lists(step: _ReducerStep, item: RoomItem, change: RoomChange) -> None:
@@ -394,7 +393,7 @@ def _check_lists(step: _ReducerStep, item: RoomItem, change: RoomChange) -> None
         current = item.lists.get(name, {}).keys()
         updated = current | set(map(_to_hashable, values))
         if len(updated) > MAX_SET_ITEMS:
-            raise ProtocolError(RejectionReason.TOO_MUCH, f"a list has at most {MAX_SET_ITEMS} values")
+            raise ProtocolError(RejectionReason.TOO_MUCH, f"a list can have at most {MAX_SET_ITEMS} values")
         if name == DEPENDENCIES_FIELD:
             if (
                 step.room.dependency_counts.get(step.member_id, 0) + len(updated) - len(current)
@@ -402,11 +401,11 @@ def _check_lists(step: _ReducerStep, item: RoomItem, change: RoomChange) -> None
             ):
                 raise ProtocolError(
                     RejectionReason.TOO_MUCH,
-                    f"one member lets tasks wait for others at most {MAX_DEPENDENCIES_PER_MEMBER} times",
+                    f"a member can add at most {MAX_DEPENDENCIES_PER_MEMBER} task dependencies",
                 )
             # A task that nothing depends on cannot be part of a longer cycle.
             if item.key in values or (item.key in step.prerequisites and _depends_on(step.room, values, item.key)):
-                raise ProtocolError(RejectionReason.CIRCULAR, "these tasks would wait for each other")
+                raise ProtocolError(RejectionReason.CIRCULAR, "these tasks would depend on each other")
 
 
 def _depends_on(room: GoalRoom, keys: Sequence[bytes], target: bytes) -> bool:

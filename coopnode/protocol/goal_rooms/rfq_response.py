@@ -49,4 +49,4 @@ def validate_response(body: Mapping[str, Any], thread_id: bytes, *, requester_id
     """Validate a response body and its thread ID. Raises ProtocolError: wrong_shape or out_of_range."""
     validation.check_fields(dict(body), _REQUIRED_FIELDS, _OPTIONAL_FIELDS, allow_extra=True)
     if thread_id != derive_response_thread_id(requester_id, responder_id, body["wanted"]):
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "an answer to a wish is said in that answer's own thread")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the response is not in the thread derived from its RFQ")

@@ -98,7 +98,7 @@ def decode_testimonial(data: bytes) -> SignedTestimonial:
     validation.check_version(value, "a reference")
     validation.check_fields(value, _FIELDS)
     if get_party_member_id(value["buyer"]) == value["about"]:  # Includes the member's guests, since it signs for them.
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "nobody can vouch for itself")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "members cannot write testimonials about themselves")
     return SignedTestimonial(
         signed,
         value["buyer"],
@@ -138,6 +138,6 @@ def verify_testimonial_proof(data: bytes, coop_id: bytes | None) -> tuple[Signed
     testimonial, verified_state = decode_testimonial(encoded), state_proofs.verify_state_proof(encoded_proof, coop_id)
     identity = verified_state.get_identity(get_party_member_id(testimonial.buyer))
     if identity is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the proof does not say by which key the buyer signs")
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the proof does not contain the buyer's signing key")
     verify_testimonial(testimonial, verified_state.coop_id, identity)
     return testimonial, verified_state

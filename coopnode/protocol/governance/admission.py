@@ -32,13 +32,13 @@ def verify_application(data: bytes, state: CoopState) -> tuple[MemberIdentity, S
     application = statements.decode_statement_as(data, APPLICATION)
     identity = resolve_identities(application.fields["log"]).get(application.member_id)
     if identity is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the application does not hold the applicant's identity")
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the application does not include the applicant's identity")
     if identity.is_frozen:
         # A block cannot resolve the identity fork of someone who is not on the roster.
-        raise ProtocolError(RejectionReason.IDENTITY_FROZEN, "two key changes of the applicant contradict each other")
+        raise ProtocolError(RejectionReason.IDENTITY_FROZEN, "the applicant's identity has two conflicting key changes")
     statements.verify_statement(application, state.coop_id, identity)
     if application.member_id in state.members:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the applicant is on the roster already")
+        raise ProtocolError(RejectionReason.BAD_ACT, "the applicant is already on the roster")
     return identity, application
 
 
@@ -54,14 +54,14 @@ def check_invitation(
     invitation = statements.decode_statement_as(data, INVITATION)
     inviter = state.members.get(invitation.member_id)
     if inviter is None or inviter.status not in (ACTIVE, NEWCOMER) or inviter.suspended_until_ms:
-        raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation was not written by an active member")
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation was not issued by an active member")
     state.verify_statement(invitation, get_identity)
     if application.fields["invitation"] != invitation.slot:
-        raise ProtocolError(RejectionReason.INVITATION_VOID, "the application names another invitation")
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the application refers to a different invitation")
     if state.time_ms > invitation.fields["until_ms"]:
         raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has expired")
     if state.invitation_uses.get(invitation.slot, 0) >= invitation.fields["uses"]:
-        raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has been used up")
+        raise ProtocolError(RejectionReason.INVITATION_VOID, "the invitation has no uses left")
     return invitation
 
 
@@ -89,10 +89,10 @@ def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
     """
     subject_id = attestation.fields["about"]
     if not state.is_active(attestation.member_id) or attestation.member_id == subject_id:
-        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only another active member can vouch for a member")
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only another active member can attest for a member")
     if attestation.fields["criterion"] not in parameters.get_criteria(state.policy):
         raise ProtocolError(
-            RejectionReason.UNKNOWN_CRITERION, f"no criterion '{attestation.fields['criterion']}' has been voted"
+            RejectionReason.UNKNOWN_CRITERION, f"criterion '{attestation.fields['criterion']}' has not been adopted"
         )
     if not attestation.fields["until_ms"]:
         return
@@ -107,7 +107,7 @@ def check_attestation(attestation: SignedStatement, state: CoopState) -> None:
         }
         if len(attested_ids - state.members.keys() - {subject_id}) >= MAX_ATTESTED_NON_MEMBERS:
             raise ProtocolError(
-                RejectionReason.BAD_ACT, f"a member vouches for at most {MAX_ATTESTED_NON_MEMBERS} who have not joined"
+                RejectionReason.BAD_ACT, f"a member can attest for at most {MAX_ATTESTED_NON_MEMBERS} non-members"
             )
 
 
@@ -117,7 +117,7 @@ def admit_member(state: CoopState, identity: MemberIdentity, application: Signed
         for criterion in parameters.get_criteria(state.policy):
             if not state.meets_criterion(identity.member_id, criterion, state.time_ms):
                 raise ProtocolError(
-                    RejectionReason.CRITERIA_UNMET, f"too few members vouch that the applicant meets '{criterion}'"
+                    RejectionReason.CRITERIA_UNMET, f"the applicant does not have enough attestations for '{criterion}'"
                 )
     entry = MemberEntry(
         member_id=identity.member_id,

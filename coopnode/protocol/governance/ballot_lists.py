@@ -197,7 +197,7 @@ def select_ballots(
     id_sets = [frozenset(entry.ids) for entry in lists]
     list_counts = Counter(ballot_id for ids in id_sets for ballot_id in ids)
     if not list_counts.keys() <= ballots.keys():
-        raise InternalError("a ballot that a list names is not there: ask `missing` first")
+        raise InternalError("a listed ballot is unavailable; call `find_missing_ballots` first")
     by_voter: dict[bytes, list[BallotRef]] = defaultdict(list)
     for ballot in filter(None, map(ballots.get, sorted(list_counts))):
         by_voter[ballot.voter].append(ballot)

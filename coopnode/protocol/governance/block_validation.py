@@ -31,25 +31,25 @@ def validate_block(block: Block, before: CoopState, base_state: CoopState, block
     """
     if block.teller_epoch != base_state.teller_epoch or block.slot <= before.slot:
         raise ProtocolError(
-            RejectionReason.WRONG_SLOT, f"a later slot than {before.slot} of term {base_state.teller_epoch} is due"
+            RejectionReason.WRONG_SLOT, f"expected a slot after {before.slot} in teller epoch {base_state.teller_epoch}"
         )
     if block.parent != before.block_id:
-        raise ProtocolError(RejectionReason.WRONG_PARENT, "the page does not follow the one that it names")
+        raise ProtocolError(RejectionReason.WRONG_PARENT, "the block names a different parent")
     if block.leader != base_state.get_leader(block.slot):
-        raise ProtocolError(RejectionReason.WRONG_SECRETARY, "another member is the secretary of this slot")
+        raise ProtocolError(RejectionReason.WRONG_SECRETARY, "the block was not proposed by the leader of its slot")
     if block.time_ms < before.time_ms:
-        raise ProtocolError(RejectionReason.WRONG_TIME, "the page is dated before its parent")
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the block is dated before its parent")
     before.verify_statement(block.statement, block_context.get_identity)
     after = execute_block(before, base_state, block.slot, block.time_ms, block.actions, block_context)
     if after.state_hash != block.state_hash:
-        raise ProtocolError(RejectionReason.WRONG_STATE, "the acts of the page do not lead to the state that it states")
+        raise ProtocolError(RejectionReason.WRONG_STATE, "the block's actions do not produce its state hash")
     return replace(after, block_id=block.block_id)
 
 
 def check_block_time(block: Block, now_ms: int) -> None:
     """Raise ProtocolError (wrong_time) if the block is over 5 minutes ahead of our clock. Check before voting."""
     if block.time_ms > now_ms + MAX_CLOCK_SKEW_MS:
-        raise ProtocolError(RejectionReason.WRONG_TIME, "the page is dated ahead of this node's clock")
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the block is dated ahead of this node's clock")
 
 
 def execute_block(
@@ -68,7 +68,7 @@ def execute_block(
     if has_teller_change(before, base_state):
         if actions:
             raise ProtocolError(
-                RejectionReason.BAD_ACT, "the tellers have changed: until that is official only empty pages follow"
+                RejectionReason.BAD_ACT, "only empty blocks are allowed until the teller change is finalized"
             )
         return state
     after = governance_actions.apply_actions(actions, scheduled_effects.begin_block(state), block_context)
@@ -113,7 +113,7 @@ def verify_certificate(certificate: FinalityCertificate, before: CoopState, bloc
     state = after = base_state = before
     reconvene_index = find_reconvene_index(certificate)
     if reconvene_index == len(certificate.blocks):
-        raise ProtocolError(RejectionReason.WRONG_PARENT, "nobody has gone on after the page that the calls name")
+        raise ProtocolError(RejectionReason.WRONG_PARENT, "no block follows the one named by the reconvene calls")
     new_identities: list[tuple[bytes, IdentityStatement]] = []
     for index, block in enumerate(certificate.blocks):
         if index == reconvene_index:
@@ -130,7 +130,7 @@ def verify_certificate(certificate: FinalityCertificate, before: CoopState, bloc
     needed = quorum_size(len(base_state.tellers))
     if len(signers) < needed:
         raise ProtocolError(
-            RejectionReason.NOT_ENOUGH_FINALS, f"{len(signers)} tellers have signed the page, {needed} are needed"
+            RejectionReason.NOT_ENOUGH_FINALS, f"{len(signers)} tellers signed the block, but {needed} are required"
         )
     return replace(after, new_identity_statements=tuple(new_identities))
 
@@ -166,9 +166,9 @@ def verify_final_vote(final: SignedStatement, block: Block, base_state: CoopStat
     """Verify a final vote for `block`. Raises ProtocolError (wrong_slot, not_entitled) or for a bad signature."""
     target = (final.fields["teller_epoch"], final.fields["slot"], final.fields["page"])
     if target != (block.teller_epoch, block.slot, block.block_id):
-        raise ProtocolError(RejectionReason.WRONG_SLOT, "the final belongs to another page")
+        raise ProtocolError(RejectionReason.WRONG_SLOT, "the final vote is for a different block")
     if final.member_id not in base_state.tellers:
-        raise ProtocolError(RejectionReason.NOT_ENTITLED, "a final counts only from a teller")
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "the final vote is not from a teller")
     base_state.verify_statement(final, block_context.get_identity)
 
 
@@ -183,7 +183,7 @@ def apply_reconvene(
     call_times_ms: dict[bytes, int] = {}
     for call in calls:
         if call.fields["parent"] != before.block_id:
-            raise ProtocolError(RejectionReason.WRONG_PARENT, "a call to reconvene names another page")
+            raise ProtocolError(RejectionReason.WRONG_PARENT, "a reconvene call names a different block")
         if not before.is_active(call.member_id):
             raise ProtocolError(RejectionReason.NOT_ENTITLED, "only active members can reconvene the co-op")
         before.verify_statement(call, block_context.get_identity)
@@ -192,11 +192,12 @@ def apply_reconvene(
     needed = reconvene_quorum_size(len(before.active))
     if len(call_times_ms) < needed:
         raise ProtocolError(
-            RejectionReason.NOT_ENOUGH_FINALS, f"{len(call_times_ms)} members call to reconvene, {needed} are needed"
+            RejectionReason.NOT_ENOUGH_FINALS,
+            f"{len(call_times_ms)} members called to reconvene, but {needed} are required",
         )
     ready_ms = sorted(call_times_ms.values())[needed - 1] + parameters.get_int_parameter(before.policy, "reconvene_ms")
     if time_ms < ready_ms:
-        raise ProtocolError(RejectionReason.WRONG_TIME, "the old tellers have not had their time to come back")
+        raise ProtocolError(RejectionReason.WRONG_TIME, "the waiting period for the old tellers has not ended")
     absent = (before.members[member_id] for member_id in before.active if member_id not in call_times_ms)
     state = before.with_members(replace(entry, status=DORMANT, since_slot=before.slot) for entry in absent)
     return replace(state.with_elected((), 0), teller_epoch=before.teller_epoch + RECONVENE_EPOCH_GAP)

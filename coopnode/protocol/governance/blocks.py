@@ -134,15 +134,15 @@ def verify_genesis(bundle: bytes, coop_id: bytes) -> CoopGenesis:
     """
     body, signatures, log = validation.check_row(decode(bundle, MAX_MESSAGE_BYTES), _BUNDLE)
     if hashlib.sha256(body).digest() != coop_id:
-        raise ProtocolError(RejectionReason.WRONG_COOP, "the charter is not that of the co-op asked for")
+        raise ProtocolError(RejectionReason.WRONG_COOP, "the genesis does not match the co-op ID")
     value = decode(body, MAX_STATEMENT_BYTES)
     validation.check_version(value, "a charter")
     validation.check_fields(value, _GENESIS)
     if value["founders"] != sorted(set(value["founders"])):
-        raise ProtocolError(RejectionReason.NOT_CANONICAL, "the founders are not in order, or one is named twice")
+        raise ProtocolError(RejectionReason.NOT_CANONICAL, "the founders must be sorted and unique")
     identity_by_id = resolve_identities(log)
     if len(signatures) != len(value["founders"]):
-        raise ProtocolError(RejectionReason.BAD_SIGNATURE, "every founder signs the charter once")
+        raise ProtocolError(RejectionReason.BAD_SIGNATURE, "the genesis needs exactly one signature per founder")
     founders = []
     for member_id, signature in zip(value["founders"], signatures, strict=True):
         identity = identity_by_id.get(member_id)

@@ -79,7 +79,7 @@ def validate_charter(value: Any, name: str) -> None:
         raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' must be a map")
     for decision, row in value.items():
         if decision not in DEFAULT_RULES:
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"there is no class of decision '{str(decision)[:40]}'")
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"unknown class of decision '{str(decision)[:40]}'")
         parse_rule(row)
 
 

@@ -46,7 +46,7 @@ def get_effect_definition(proposal: SignedStatement) -> EffectDefinition:
     fields = proposal.fields["effect"]
     definition = EFFECTS.get(fields["what"])
     if definition is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"an effect {fields['what']!a} is not known here")
+        raise ProtocolError(RejectionReason.UNKNOWN_EFFECT, f"unknown effect {fields['what']!a}")
     validation.check_fields(fields, {"what": validation.text(1, 32), **definition.fields})
     return definition
 
@@ -58,7 +58,9 @@ def check_effect(proposal: SignedStatement, state: CoopState) -> str:
     """
     definition, fields = get_effect_definition(proposal), proposal.fields["effect"]
     if definition.methods and proposal.fields["method"] not in definition.methods:
-        raise ProtocolError(RejectionReason.WRONG_METHOD, f"this is decided by: {', '.join(definition.methods)}")
+        raise ProtocolError(
+            RejectionReason.WRONG_METHOD, f"the voting method must be one of: {', '.join(definition.methods)}"
+        )
     if definition.check is not None:
         definition.check(fields, proposal, state)
     return definition.decision if isinstance(definition.decision, str) else definition.decision(fields)
@@ -95,7 +97,7 @@ def _check_number(effect: EffectFields, proposal: SignedStatement, state: CoopSt
 def _check_policy_capacity(name: str, state: CoopState) -> None:
     if name not in state.standing and len(state.standing) >= MAX_POLICY_PARAMETERS:
         raise ProtocolError(
-            RejectionReason.OUT_OF_RANGE, f"the policy has {MAX_POLICY_PARAMETERS} standing values already"
+            RejectionReason.OUT_OF_RANGE, f"the policy already has the maximum of {MAX_POLICY_PARAMETERS} parameters"
         )
 
 
@@ -127,7 +129,7 @@ def _enact_rule(effect: EffectFields, poll: PollState, state: CoopState) -> Coop
 def _check_elect(effect: EffectFields, proposal: SignedStatement, state: CoopState) -> None:
     candidates = effect["candidates"]
     if len(candidates) != len(proposal.fields["options"]) or len(set(candidates)) != len(candidates):
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "each option of an election is one candidate")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "an election needs exactly one distinct candidate per option")
     if not any(map(state.is_active, candidates)):
         raise ProtocolError(RejectionReason.NOT_MEMBER, "none of the candidates is an active member")
 

@@ -47,14 +47,16 @@ def parse_invitation(text: str) -> InvitationCode:
     """
     compact = "".join(text.split())
     if not compact.startswith(SCHEME) or len(compact) > 64 * KIB:
-        raise ProtocolError(RejectionReason.MALFORMED, f"an invitation begins with '{SCHEME}'")
+        raise ProtocolError(RejectionReason.MALFORMED, f"an invitation must start with '{SCHEME}'")
     payload = compact[len(SCHEME) :]
     try:
         data = base64.b64decode(payload + "=" * (-len(payload) % 4), altchars=b"-_", validate=True)
     except (binascii.Error, ValueError) as error:
-        raise ProtocolError(RejectionReason.MALFORMED, "the invitation is damaged: copy it again, whole") from error
+        raise ProtocolError(
+            RejectionReason.MALFORMED, "the invitation is damaged: copy the entire text again"
+        ) from error
     if base64.urlsafe_b64encode(data).decode().rstrip("=") != payload:
         # Reject alternative encodings of the same bytes: unused trailing bits, padding or the standard alphabet.
-        raise ProtocolError(RejectionReason.NOT_CANONICAL, "the invitation is damaged: copy it again, whole")
+        raise ProtocolError(RejectionReason.NOT_CANONICAL, "the invitation is damaged: copy the entire text again")
     row = validation.check_row(decode(data, 48 * KIB), _ROW)
     return InvitationCode(row[1], statements.decode_statement_as(row[2], INVITATION), tuple(row[3]))

@@ -65,7 +65,9 @@ def check_expel(effect: EffectFields, proposal: SignedStatement, state: CoopStat
 def _check_not_last_voter(member_id: bytes, state: CoopState) -> None:
     state.require_member(member_id)
     if state.active == (member_id,):
-        raise ProtocolError(RejectionReason.BAD_ACT, "nobody else has a vote: no page could ever be written again")
+        raise ProtocolError(
+            RejectionReason.BAD_ACT, "the member is the only voter: no further block could be finalized"
+        )
 
 
 def enact_expel(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
@@ -97,9 +99,9 @@ def check_reinstate(effect: EffectFields, proposal: SignedStatement, state: Coop
     """Require a suspended, associate or former member with no pending expulsion (else bad_act)."""
     entry = state.members.get(effect["member"])
     if entry is None or (entry.status in (ACTIVE, NEWCOMER, DORMANT) and not entry.suspended_until_ms):
-        raise ProtocolError(RejectionReason.BAD_ACT, "there is nothing that a vote could give the member back")
+        raise ProtocolError(RejectionReason.BAD_ACT, "the member does not need to be reinstated")
     if entry.member_id in get_pending_expulsions(state):
-        raise ProtocolError(RejectionReason.BAD_ACT, "only an appeal can lift an expulsion that is carried")
+        raise ProtocolError(RejectionReason.BAD_ACT, "a passed expulsion can only be lifted by an appeal")
 
 
 def enact_reinstate(effect: EffectFields, poll: PollState, state: CoopState) -> CoopState:
@@ -124,12 +126,12 @@ def check_appeal(effect: EffectFields, proposal: SignedStatement, state: CoopSta
     poll = state.polls.get(effect["poll"])
     if poll is None or poll.effect["what"] != "expel" or poll.enact_at_ms is None:
         raise ProtocolError(
-            RejectionReason.BAD_ACT, "an appeal is against an expulsion that is carried and not yet in force"
+            RejectionReason.BAD_ACT, "only an expulsion that has passed but is not yet in effect can be appealed"
         )
     if poll.effect["member"] != proposal.member_id:
         raise ProtocolError(RejectionReason.NOT_ENTITLED, "only the member concerned can appeal")
     if any(appeal.proposal.statement_id != proposal.statement_id for appeal in get_open_appeals(poll, state)):
-        raise ProtocolError(RejectionReason.BAD_ACT, "there is an appeal already")
+        raise ProtocolError(RejectionReason.BAD_ACT, "an appeal is already open")
 
 
 def get_open_appeals(poll: PollState, state: CoopState) -> list[PollState]:
@@ -166,7 +168,7 @@ def _decode_rekey_statement(effect: EffectFields, state: CoopState) -> IdentityS
     statement = identity.decode_identity_statement(effect["statement"])
     if statement.prev != entry.identity_id or statement.epoch <= entry.epoch:
         raise ProtocolError(
-            RejectionReason.NOT_SUCCESSOR, "the key change does not follow the identity statement on record"
+            RejectionReason.NOT_SUCCESSOR, "the key change does not follow the recorded identity statement"
         )
     return statement
 

@@ -62,22 +62,22 @@ def verify_offer_proof(data: bytes, coop_id: bytes | None) -> VerifiedOffer:
         row.verify()
     listing, stock, profile = (_find_record(rows, collection) for collection in (LISTING, STOCK, PROFILE))
     if listing is None or stock is None:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "listing or stock is missing")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the listing or stock record is missing")
     seller_id = listing.head.stream.member_id
     is_same_listing = listing.head.head_id == stock.head.head_id and stock.key == listing.key + b"\0"
     if not is_same_listing or any(row.head.stream != (seller_id, STREAM_PUBLIC) for row in rows):
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the records do not belong together")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the records do not belong to the same offer")
     sku, _ = records.split_stock_key(stock.key)
 
     state = state_proofs.verify_state_proof(state_proof, coop_id)
     seller = state.get_member(seller_id)
     if seller is None or not seller.is_current or seller.suspended_until_ms:
         raise ProtocolError(
-            RejectionReason.NOT_MEMBER, "the seller does not belong to the co-op" if seller is None else seller.status
+            RejectionReason.NOT_MEMBER, "the seller is not a member of the co-op" if seller is None else seller.status
         )
     identity = state.get_identity(seller_id)
     if identity is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the extract does not say how the seller signs")
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the state proof does not include the seller's identity")
     for head in {row.head.head_id: row.head for row in rows}.values():
         catalog_head.verify_head(head, state.coop_id, identity)
     profile_value = None if profile is None else profile.value

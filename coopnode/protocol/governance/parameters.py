@@ -40,7 +40,7 @@ def _build_quota_parameters() -> dict[str, PolicyParameter]:
     return {
         quota.get_quota_parameter_name(tier, name): PolicyParameter(
             getattr(quota.DEFAULT_QUOTAS[tier], name),
-            f"{name.replace('_', ' ')} of one {tier} author (5.5)",
+            f"quota per {tier} author: {name.replace('_', ' ')}",
             low,
             high,
             decision=NUMBER,
@@ -53,67 +53,68 @@ def _build_quota_parameters() -> dict[str, PolicyParameter]:
 RANKING_PARAMETERS: dict[str, PolicyParameter] = {
     name: PolicyParameter(default, meaning, 0, 100, decision=NUMBER)
     for name, default, meaning in (
-        ("rank_title", 60, "points of a search result whose title has all words that were asked for"),
-        ("rank_subject", 40, "points if the last of them is what the title is about"),
-        ("rank_label", 30, "points if they are in its brand, category or tags"),
-        ("rank_text", 10, "points if they are in its text or attributes"),
-        ("rank_together", 20, "points if they stand next to each other in the title"),
-        ("rank_brief", 40, "points if the title says nothing else"),
-        ("rank_near", 20, "points if the seller is at the place that was asked for"),
-        ("rank_criterion", 0, "points for each criterion that members attest the seller"),
-        ("rank_fresh", 10, "points if the seller has confirmed its catalogue within a day"),
+        ("rank_title", 60, "search score when the title contains all query terms"),
+        ("rank_subject", 40, "search score when the last query term is the title's subject"),
+        ("rank_label", 30, "search score when the terms are in the brand, category or tags"),
+        ("rank_text", 10, "search score when the terms are in the description or attributes"),
+        ("rank_together", 20, "search score when the terms are adjacent in the title"),
+        ("rank_brief", 40, "search score when the title contains nothing else"),
+        ("rank_near", 20, "search score when the seller is at the requested location"),
+        ("rank_criterion", 0, "search score for each criterion the seller is attested for"),
+        ("rank_fresh", 10, "search score when the seller has confirmed their catalog within a day"),
     )
 }
 """Search ranking weights, applied alongside the buyer's preferences. Ties are broken randomly."""
 
 PARAMETERS: dict[str, PolicyParameter] = {
-    "fee_bp": PolicyParameter(0, "fee on members' sales, in hundredths of a percent", 0, 2_000, 100, decision=NUMBER),
+    "fee_bp": PolicyParameter(0, "fee on members' sales, in basis points (0.01%)", 0, 2_000, 100, decision=NUMBER),
     "delivery_split": PolicyParameter(
         allocation.PROPORTIONAL,
-        "how the cost of a delivery that several owners share falls on each (14.6)",
+        "how the cost of a consolidated delivery is split between sellers",
         choices=(allocation.PROPORTIONAL, allocation.SHAPLEY),
     ),
     "refund_key": PolicyParameter(
         "none",
-        "by what a year's surplus goes back to the members (15.4)",
+        "basis for distributing the annual surplus as patronage refunds",
         choices=("none", "sales", "purchases", "trade", "equal"),
         decision=SPENDING,
     ),
     "reserve_bp": PolicyParameter(
-        2_000, "share of a surplus that stays in the purse, in hundredths of a percent", 0, 10_000, decision=NUMBER
+        2_000, "share of the surplus retained in the treasury, in basis points (0.01%)", 0, 10_000, decision=NUMBER
     ),
     "sponsor_places": PolicyParameter(
-        "no", "whether pages name who has given to the purse (15.3)", choices=("no", "yes"), decision=ORDINARY
+        "no", "whether web pages name donors to the treasury", choices=("no", "yes"), decision=ORDINARY
     ),
     "central_billing": PolicyParameter(
         "no",
-        "whether members pay each other through one bill a month from the co-op (15.6)",
+        "whether members pay each other through one monthly statement from the co-op",
         choices=("no", "yes"),
         decision=SPENDING,
     ),
     "admission": PolicyParameter(
-        "invitation", "whether one member's invitation admits, or a vote", choices=("invitation", "vote")
+        "invitation", "whether new members are admitted by invitation or by vote", choices=("invitation", "vote")
     ),
-    "seconders": PolicyParameter(0, "members beside its author that a proposal needs to come to a vote", 0, 20),
-    "attesters": PolicyParameter(0, "members that must vouch for each criterion of an applicant; 0: none", 0, 10),
-    "wait_ms": PolicyParameter(
-        30 * DAY_MS, "time from admission until a newcomer has a vote, at most", 0, 366 * DAY_MS
-    ),
+    "seconders": PolicyParameter(0, "number of seconds required to bring a proposal to a vote", 0, 20),
+    "attesters": PolicyParameter(0, "attestations required for each criterion of an applicant (0 for none)", 0, 10),
+    "wait_ms": PolicyParameter(30 * DAY_MS, "maximum waiting period before a new member can vote", 0, 366 * DAY_MS),
     "late_ms": PolicyParameter(
-        DAY_MS, "a result that turns so shortly before closing extends the poll by as much, once", 0, 7 * DAY_MS
+        DAY_MS,
+        "a poll is extended once by this period if its result changes within this period before closing",
+        0,
+        7 * DAY_MS,
     ),
     "dormant_ms": PolicyParameter(
-        180 * DAY_MS, "a member that has missed every poll for so long counts as dormant; 0: never", 0, 3_660 * DAY_MS
+        180 * DAY_MS, "time without voting after which a member becomes dormant (0 for never)", 0, 3_660 * DAY_MS
     ),
-    "teller_seats": PolicyParameter(7, "tellers from seven voting members on: 4, 7, 10 or 13", 4, 13),
+    "teller_seats": PolicyParameter(7, "number of tellers with seven or more voting members: 4, 7, 10 or 13", 4, 13),
     "reconvene_ms": PolicyParameter(
         14 * DAY_MS,
-        "time that lost tellers have to come back after two thirds of the members have said so",
+        "time that unresponsive tellers have to return after two thirds of the members call to reconvene",
         SECOND_MS,
         90 * DAY_MS,
     ),
     "settle_ms": PolicyParameter(
-        30 * SECOND_MS, "time after closing for ballots to reach all tellers before they are listed", 0, DAY_MS
+        30 * SECOND_MS, "time after a poll closes for ballots to reach all tellers before they are listed", 0, DAY_MS
     ),
     **RANKING_PARAMETERS,
     **_build_quota_parameters(),
@@ -143,7 +144,7 @@ def get_allowed_range(policy: Mapping[str, PolicyValue], name: str) -> tuple[int
     parameter = PARAMETERS.get(name)
     if parameter is None or not isinstance(parameter.default, int):
         raise ProtocolError(
-            RejectionReason.OUT_OF_RANGE, f"'{name}' is not a number that members can set by their median"
+            RejectionReason.OUT_OF_RANGE, f"'{name}' is not a numeric parameter that can be set by median vote"
         )
     if not parameter.step:
         return parameter.low, parameter.high
@@ -159,7 +160,9 @@ def check_parameter_value(policy: Mapping[str, PolicyValue], name: str, value: P
     if isinstance(parameter.default, int):
         low, high = get_allowed_range(policy, name)
         if not isinstance(value, int) or not low <= value <= high:
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' can go from {low} to {high} in one decision")
+            raise ProtocolError(
+                RejectionReason.OUT_OF_RANGE, f"one decision can only set '{name}' to a value from {low} to {high}"
+            )
     elif value not in parameter.choices:
         raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"'{name}' must be one of: {', '.join(parameter.choices)}")
 

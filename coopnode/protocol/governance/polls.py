@@ -183,7 +183,7 @@ def draw_tie_break_order(seed: bytes, option_count: int) -> tuple[int, ...]:
 def check_ballot(ballot: SignedStatement, poll: PollState) -> None:
     """Validate a ballot against its poll. Raises ProtocolError (not_entitled, wrong_choice)."""
     if ballot.member_id not in poll.electorate:
-        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only those on the roster at the record date may vote")
+        raise ProtocolError(RejectionReason.NOT_ENTITLED, "only members eligible on the record date may vote")
     tally.check_choice(poll.question, ballot.fields["choice"])
 
 
@@ -200,7 +200,7 @@ def check_count_plausible(count: CountResult, poll: PollState) -> None:
         or (question.method != "yes_no" and bool(chosen) != count.passed)
         or count.abstain + count.passed > count.voters  # Abstentions alone cannot pass a poll.
     ):
-        raise ProtocolError(RejectionReason.WRONG_COUNT, "no ballots can have led to this result")
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "no set of ballots could produce this result")
 
 
 def tally_ballots(poll: PollState, ballots: Iterable[SignedStatement]) -> PollTally:

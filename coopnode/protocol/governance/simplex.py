@@ -119,7 +119,7 @@ class SimplexConsensus:
         self, tellers: Sequence[bytes], slot: int, block_id: bytes, own_id: bytes | None, *, is_abstaining: bool = False
     ) -> None:
         if not tellers or len(set(tellers)) < len(tellers):
-            raise InternalError("tellers are at least one, and each is named once")
+            raise InternalError("tellers must be non-empty and unique")
         self._tellers = tuple(tellers)
         self._bits = {teller: 1 << index for index, teller in enumerate(tellers)}
         self._faulty = max_faulty(len(tellers))
@@ -203,7 +203,7 @@ class SimplexConsensus:
         Call after appending the block. After a teller change, create a new instance instead.
         """
         if slot <= self._finalized_slot:
-            raise InternalError("a later official page is needed")
+            raise InternalError("the block must be newer than the latest finalized block")
         for past_slot in [stored_slot for stored_slot in self._slots if stored_slot <= slot]:
             for proposal in self._slots.pop(past_slot).proposals:
                 del self._proposals[proposal.block_id]

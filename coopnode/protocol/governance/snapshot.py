@@ -36,7 +36,7 @@ def restore_state(entries: Iterable[tuple[bytes, bytes]], genesis: CoopGenesis, 
     """
     encoded = dict(entries)
     if trie.hash_subtree(trie.make_entries(encoded.items()), 0) != block.state_hash:
-        raise ProtocolError(RejectionReason.WRONG_STATE, "the lines are not the state that the page commits to")
+        raise ProtocolError(RejectionReason.WRONG_STATE, "the snapshot does not match the block's state hash")
     by_kind: dict[str, dict[bytes, Any]] = {kind: {} for kind in ENTRY_KINDS}
     values = {key: decode(data, len(data)) for key, data in encoded.items()}
     teller_epoch, _, elected, elected_until_ms = values.pop(b"tellers")

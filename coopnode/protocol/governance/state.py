@@ -263,7 +263,7 @@ class CoopState:
     def require_member(self, member_id: bytes) -> MemberEntry:
         """Return a current member's entry. Raises ProtocolError (not_member)."""
         if not self.is_member(member_id):
-            raise ProtocolError(RejectionReason.NOT_MEMBER, "the member concerned does not belong to the co-op")
+            raise ProtocolError(RejectionReason.NOT_MEMBER, "not a current member of the co-op")
         return self.members[member_id]
 
     def check_key_epoch(self, statement: SignedStatement) -> None:
@@ -274,7 +274,7 @@ class CoopState:
         entry = self.members.get(statement.member_id)
         if entry is not None and statement.epoch < entry.epoch:
             raise ProtocolError(
-                RejectionReason.EPOCH_NOT_FENCED, f"the author's key has changed since it signed this {statement.kind}"
+                RejectionReason.EPOCH_NOT_FENCED, f"the author's key has changed since this {statement.kind} was signed"
             )
 
     def verify_statement(self, statement: SignedStatement, get_identity: IdentityLookup) -> None:
@@ -294,7 +294,9 @@ class CoopState:
         if poll_id in self.outcomes or (poll is not None and poll.due_ms is None):
             raise ProtocolError(RejectionReason.POLL_CLOSED, "the poll has ended")
         if poll is None:
-            raise ProtocolError(RejectionReason.UNKNOWN_PROPOSAL, "the page that opens this poll is not known here yet")
+            raise ProtocolError(
+                RejectionReason.UNKNOWN_PROPOSAL, "the block that opens this poll is not known to this node yet"
+            )
         return poll
 
     def with_member(self, entry: MemberEntry) -> CoopState:
@@ -321,7 +323,7 @@ class CoopState:
 
     def with_outcome(self, poll: PollState, result: PollResult) -> CoopState:
         """Return the state with the poll closed and its last count recorded as the outcome."""
-        assert poll.last_count is not None, "no poll ends without a count"
+        assert poll.last_count is not None, "a poll cannot end without a count"
         summary = (poll.last_count.voters, len(poll.voters), poll.last_count.chosen)
         outcome = PollOutcome(poll.poll_id, poll.decision, result, self.slot, self.time_ms, *summary)
         polls = {poll_id: other for poll_id, other in self.polls.items() if poll_id != poll.poll_id}

@@ -68,9 +68,7 @@ class StateEntryProof:
         """Raise ProtocolError (proof_mismatch) unless the entry matches `state_hash`."""
         root, result = proof.compute_root(self.levels, self.leaf, self.key)
         if root.hash != state_hash:
-            raise ProtocolError(
-                RejectionReason.PROOF_MISMATCH, "the way does not lead to the state that the page commits to"
-            )
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the Merkle path does not match the block's state hash")
         result.check(self.key, self.value)
 
 
@@ -109,7 +107,7 @@ class VerifiedState:
         Raises ProtocolError (proof_mismatch) if the proof does not cover the key.
         """
         if key not in self.entries and not self.is_complete:
-            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the extract does not speak of this")
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the state proof does not cover this key")
         value = self.entries.get(key)
         return None if value is None else decode(value, MAX_MESSAGE_BYTES)
 
@@ -236,9 +234,9 @@ class StateProofVerifier:
             return
         certificate, block = step.certificate, step.certificate.blocks[0]
         if self.block is not None and block.slot < self.block.slot:
-            raise ProtocolError(RejectionReason.WRONG_SLOT, "an extract does not go back")
+            raise ProtocolError(RejectionReason.WRONG_SLOT, "the steps of a state proof must be in slot order")
         if any(later.parent != earlier.block_id for earlier, later in pairwise(certificate.blocks)):
-            raise ProtocolError(RejectionReason.WRONG_PARENT, "the pages of a step do not follow each other")
+            raise ProtocolError(RejectionReason.WRONG_PARENT, "the blocks of a step do not form a chain")
         self._require_quorum(certificate, self.tellers)
         for state_entry in step.entries:
             state_entry.verify(block.state_hash)
@@ -257,7 +255,7 @@ class StateProofVerifier:
             # The known tellers attest to the state, but only the block's own tellers can prove finality.
             if signing_epoch != teller_epoch:
                 raise ProtocolError(
-                    RejectionReason.WRONG_SLOT, "the extract does not say who the tellers of this page are"
+                    RejectionReason.WRONG_SLOT, "the state proof does not establish the tellers of this block"
                 )
             self._require_quorum(certificate, tellers)
         self.teller_epoch, self.tellers, self.block = teller_epoch, tuple(tellers), block
@@ -267,12 +265,12 @@ class StateProofVerifier:
         last, signers = certificate.blocks[-1], set()
         for final in certificate.finals:
             if final.fields != {"teller_epoch": last.teller_epoch, "slot": last.slot, "page": last.block_id}:
-                raise ProtocolError(RejectionReason.WRONG_SLOT, "a final belongs to another page")
+                raise ProtocolError(RejectionReason.WRONG_SLOT, "a final vote is for a different block")
             if final.member_id in tellers and self._is_valid_vote(final):
                 signers.add(final.member_id)
         needed = quorum_size(len(tellers))
         if len(signers) < needed:
-            detail = f"{len(signers)} tellers who are known have signed the page, {needed} are needed"
+            detail = f"{len(signers)} known tellers signed the block, but {needed} are required"
             raise ProtocolError(RejectionReason.NOT_ENOUGH_FINALS, detail)
 
     def _is_valid_vote(self, final: SignedStatement) -> bool:

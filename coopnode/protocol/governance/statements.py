@@ -277,11 +277,9 @@ def decode_statement(data: bytes) -> SignedStatement:
     validation.check_fields(value, HEADER_FIELDS, allow_extra=True)
     schema = STATEMENT_SCHEMAS.get(value["kind"])
     if schema is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"statements of kind '{value['kind']}' are not known here")
+        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"unknown statement kind '{value['kind']}'")
     if value["v"] != 1:
-        raise ProtocolError(
-            RejectionReason.WRONG_VERSION, f"a {value['kind']} of version {value['v']} is not known here"
-        )
+        raise ProtocolError(RejectionReason.WRONG_VERSION, f"unsupported {value['kind']} version {value['v']}")
     validation.check_fields(
         value, {**HEADER_FIELDS, **schema.required}, dict(schema.optional or {}), allow_extra=schema.allow_extra
     )
@@ -295,7 +293,7 @@ def decode_statement_as(data: bytes, kind: str) -> SignedStatement:
     """Decode a statement and raise ProtocolError (unknown_kind) unless it is of the given kind."""
     statement = decode_statement(data)
     if statement.kind != kind:
-        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"a {kind} was expected, not a {statement.kind}")
+        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"expected a statement of kind {kind}, got {statement.kind}")
     return statement
 
 
@@ -314,9 +312,9 @@ def check_statement_supersedes(new: SignedStatement, current: SignedStatement | 
         return
     if new.order == current.order and new.statement_id != current.statement_id:
         raise ProtocolError(
-            RejectionReason.EQUIVOCATION, f"the author signed two different {new.kind}s with one revision"
+            RejectionReason.EQUIVOCATION, f"the author signed two different {new.kind}s with the same revision"
         )
-    raise ProtocolError(RejectionReason.SUPERSEDED, f"a later {new.kind} of this author is known")
+    raise ProtocolError(RejectionReason.SUPERSEDED, f"this or a newer {new.kind} from this author is already known")
 
 
 IdentityLookup = Callable[[bytes], MemberIdentity | None]
@@ -331,6 +329,6 @@ def verify_author(statement: SignedStatement, coop_id: bytes, get_identity: Iden
     identity = get_identity(statement.member_id)
     if identity is None:
         raise ProtocolError(
-            RejectionReason.UNKNOWN_AUTHOR, f"the identity of the {statement.kind}'s author is not known here"
+            RejectionReason.UNKNOWN_AUTHOR, f"the identity of the {statement.kind}'s author is unknown to this node"
         )
     verify_statement(statement, coop_id, identity)

@@ -157,7 +157,7 @@ def decrypt_envelope(envelope: MessagePacket, coop_id: bytes, private_key: bytes
         encryption.decrypt_content(envelope.fields["box"], message_id, content_key)
     )
     if message.message_id != message_id:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the envelope holds another letter than it names")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the message does not match the ID on the envelope")
     return message, private
 
 

@@ -52,7 +52,7 @@ _CONTENT: tuple[tuple[str, validation.FieldValidator], ...] = (
 def make_party_id(member_id: bytes, seat: int = 0) -> bytes:
     """Return the 21-byte party ID for a member and seat."""
     if len(member_id) != MEMBER_ID_BYTES:
-        raise InternalError("a member id has 20 bytes")
+        raise InternalError("a member ID must be 20 bytes long")
     return member_id + bytes([seat])
 
 
@@ -138,7 +138,8 @@ def sign_direct_message(
     message = decode_direct_message(signing.sign_object(MESSAGE_DOMAIN, coop_id, encode(value), seed).to_bytes())
     if len(encode_plaintext(message, private)) > MAX_DIRECT_MESSAGE_BYTES:
         raise ProtocolError(
-            RejectionReason.TOO_LARGE, f"a letter has at most {MAX_DIRECT_MESSAGE_BYTES} bytes with its private part"
+            RejectionReason.TOO_LARGE,
+            f"a message including its private part may have at most {MAX_DIRECT_MESSAGE_BYTES} bytes",
         )
     return message
 
@@ -154,9 +155,11 @@ def decode_direct_message(data: bytes) -> DirectMessage:
     validation.check_fields(value, _FIELDS)
     recipients = value["to"]
     if len(recipients) != len(value["read"]):
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'read' must have one number for each party of 'to'")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'read' must have one number for each party in 'to'")
     if any(first >= second for first, second in pairwise(recipients)) or value["author"] in recipients:
-        raise ProtocolError(RejectionReason.NOT_CANONICAL, "'to' names others than the author, each once, in order")
+        raise ProtocolError(
+            RejectionReason.NOT_CANONICAL, "'to' must be sorted, free of duplicates and exclude the author"
+        )
     return DirectMessage(
         signed,
         signed.object_id,
@@ -187,7 +190,7 @@ def encode_private_part(private: Mapping[str, Any], salt: bytes) -> bytes:
     The message contains only its hash. `salt` is 16 random bytes that prevent guessing.
     """
     if len(salt) != SALT_BYTES:
-        raise InternalError("a salt has 16 bytes")
+        raise InternalError("the salt must be 16 bytes long")
     return salt + encode(dict(private))
 
 
@@ -199,7 +202,7 @@ def decode_private_part(message: DirectMessage, private: bytes | None) -> dict[s
     if private is None:
         return {}
     if hashlib.sha256(private).digest() != message.private_hash:
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the private part does not belong to this letter")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "the private part does not match the message")
     value: dict[str, Any] = decode(private[SALT_BYTES:], MAX_PRIVATE_BYTES)
     validation.check_fields(value, {}, allow_extra=True)
     return value

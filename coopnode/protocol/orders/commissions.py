@@ -97,7 +97,7 @@ def check_commission(body: LicenseRule, thread_id: bytes) -> None:
     validation.check_fields(dict(body), _COMMISSION_FIELDS, {"on_bill": validation.boolean}, allow_extra=True)
     if thread_id != derive_commission_thread_id(body["order"]):
         raise ProtocolError(
-            RejectionReason.OUT_OF_RANGE, "what a storefront gets of an order is said in that order's own thread"
+            RejectionReason.OUT_OF_RANGE, "a commission must be reported in its order's commission thread"
         )
 
 

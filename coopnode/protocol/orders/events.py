@@ -282,7 +282,7 @@ def parse_event_kind(body: Mapping[str, Any]) -> OrderEventKind:
     """
     name = body.get("step")
     if not isinstance(name, str) or name not in set(OrderEventKind):  # a list would be unhashable
-        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "this is no step of an order that is known here")
+        raise ProtocolError(RejectionReason.UNKNOWN_STEP, "unknown order event")
     kind = OrderEventKind(name)
     required, optional = EVENT_SCHEMAS[kind]
     validation.check_fields(dict(body), required, optional, allow_extra=True)

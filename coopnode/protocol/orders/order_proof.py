@@ -69,7 +69,7 @@ def verify_order_proof(data: bytes, coop_id: bytes | None) -> OrderProof:
     ):
         _verify_message(message, state_proof)
         if message.number != len(by_author[message.author]):
-            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a letter is missing, or stands there twice")
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a message is missing or duplicated")
         by_author[message.author].append(message)
     messages = [message for authored in by_author.values() for message in authored]
     first = next((message for message in messages if message.starts_thread), None)
@@ -78,10 +78,10 @@ def verify_order_proof(data: bytes, coop_id: bytes | None) -> OrderProof:
         or len(first.recipients) != 1
         or len({(message.thread_id, message.parties) for message in messages}) != 1
     ):
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "the letters are not those of one order")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "the messages do not belong to a single order")
     ordered = messages_module.merge_messages(by_author[first.recipients[0]], by_author[first.author])
     if len(ordered) != len(messages):
-        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a letter that another one answers is missing")
+        raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a message that another one replies to is missing")
     return OrderProof(
         state_proof, first.thread_id, reducer.reduce_order(ordered), _verify_receipts(messages, receipts, state_proof)
     )
@@ -90,7 +90,7 @@ def verify_order_proof(data: bytes, coop_id: bytes | None) -> OrderProof:
 def _verify_message(message: DirectMessage, state_proof: VerifiedState) -> None:
     identity = state_proof.get_identity(message.member_id)
     if identity is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the extract does not say how a side signs")
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the state proof lacks the identity of one party")
     messages_module.verify_direct_message(message, state_proof.coop_id, identity)
 
 
@@ -110,7 +110,7 @@ def _verify_receipts(
             or expected_parties.get(receipt.fields["letter"]) != (receipt.member_id, receipt.recipient_id)
             or identity is None
         ):
-            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a receipt is for something else")
+            raise ProtocolError(RejectionReason.PROOF_MISMATCH, "a receipt does not match any message")
         envelopes.verify_packet(receipt, state_proof.coop_id, identity)
         received_ms[receipt.fields["letter"]] = receipt.fields["at_ms"]
     return received_ms

@@ -36,7 +36,7 @@ def reduce_order(messages: Sequence[DirectMessage]) -> OrderState:
     """
     first = messages[0]
     if len(first.recipients) != 1:
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order is between a buyer and one owner of goods")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order must have exactly one seller")
     order = OrderState(first.author, first.recipients[0])
     for message in messages:
         order = apply_message(order, message)
@@ -48,7 +48,7 @@ def apply_message(order: OrderState, message: DirectMessage) -> OrderState:
     side, kind = order.get_side(message.author), None
     try:
         if message.parties != {order.buyer, order.seller}:
-            raise ProtocolError(RejectionReason.NOT_A_PARTY, "the letter is not between the two of this order")
+            raise ProtocolError(RejectionReason.NOT_A_PARTY, "the message is not between this order's buyer and seller")
         kind = events.parse_event_kind(message.body)
         updated = _apply_event(order, side, kind, message.body, message.message_id)
     except ProtocolError as error:
@@ -82,10 +82,10 @@ def _on_request_quote(order: OrderState, body: EventBody, _: bytes) -> OrderStat
 
 def _on_quote(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
     if any(compute_quote_total(body, number).total_minor > MAX_PRICE_MINOR for number in range(len(body["delivery"]))):
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"an order comes to {MAX_PRICE_MINOR} at most")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the order total exceeds {MAX_PRICE_MINOR}")
     if order.currency not in ("", body["currency"]) and (order.reported_paid_minor or order.paid_minor):
         raise ProtocolError(
-            RejectionReason.WRONG_QUOTE, f"money was paid in {order.currency}, so the order stays in it"
+            RejectionReason.WRONG_QUOTE, f"the currency cannot change after a payment in {order.currency}"
         )
     lines = tuple(map(OrderLine, body["lines"]))
     return replace(
@@ -94,14 +94,14 @@ def _on_quote(order: OrderState, body: EventBody, message_id: bytes) -> OrderSta
 
 
 def _on_place_order(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    assert order.quote is not None, "only what was quoted can be ordered"
+    assert order.quote is not None, "an order can be placed only after a quote"
     if body["quote"] != order.quote_id:
-        raise ProtocolError(RejectionReason.WRONG_QUOTE, "the order is not on the latest quote")
+        raise ProtocolError(RejectionReason.WRONG_QUOTE, "the order does not refer to the latest quote")
     if body["delivery"] >= len(order.quote["delivery"]):
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the quote has no such way of delivery")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, "the quote has no such shipping method")
     total_minor = compute_quote_total(order.quote, body["delivery"]).total_minor
     if body["total_minor"] != total_minor:
-        raise ProtocolError(RejectionReason.WRONG_SUM, f"the quote comes to {total_minor}, not {body['total_minor']}")
+        raise ProtocolError(RejectionReason.WRONG_SUM, f"the quote total is {total_minor}, not {body['total_minor']}")
     return replace(
         order,
         lines=tuple(replace(line, ordered=line.quoted["packs"]) for line in order.lines),
@@ -124,14 +124,16 @@ def _on_shipment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     number, state = body["parcel"], ShipmentStatus(body["state"])
     if number <= len(order.shipments):
         if "lines" in body:
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"what is in parcel {number} has been said")
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the contents of shipment {number} cannot be changed")
         previous = order.shipments[number - 1]
         return _replace_shipment(order, replace(previous, state=state, details={**previous.details, **body}))
     if number != len(order.shipments) + 1:
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the next parcel has the number {len(order.shipments) + 1}")
+        raise ProtocolError(
+            RejectionReason.OUT_OF_RANGE, f"the next shipment number must be {len(order.shipments) + 1}"
+        )
     quantities = _select_quantities(body, [line.unfulfilled for line in order.lines])
     if not quantities:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "nothing is left to be sent")
+        raise ProtocolError(RejectionReason.TOO_MUCH, "nothing is left to ship")
     shipment = OrderShipment(number, state, tuple(quantities.items()), body)
     return replace(_add_quantities(order, "packed", quantities), shipments=(*order.shipments, shipment))
 
@@ -142,13 +144,13 @@ def _on_receive(order: OrderState, body: EventBody, _: bytes) -> OrderState:
     if "parcel" in body:
         number = body["parcel"]
         if number > len(order.shipments) or order.shipments[number - 1].received:
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"parcel {number} is not on its way")
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"shipment {number} is not in transit")
         shipment = order.shipments[number - 1]
         contents = dict(shipment.lines)
         available = [min(quantity, contents.get(line, 0)) for line, quantity in enumerate(available)]
     quantities = _select_quantities(body, available)
     if not quantities:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "nothing is on its way")
+        raise ProtocolError(RejectionReason.TOO_MUCH, "nothing is in transit")
     updated = _add_quantities(order, "received", quantities)
     if shipment is not None:
         return _replace_shipment(updated, replace(shipment, received=True))
@@ -178,9 +180,7 @@ def _on_invoice(order: OrderState, body: EventBody, message_id: bytes) -> OrderS
     )
     can_invoice_shipping = order.has_shipping_fee and not is_shipping_invoiced
     if body.get("delivery") and not can_invoice_shipping:
-        raise ProtocolError(
-            RejectionReason.TOO_MUCH, "the delivery is on an invoice already, or nothing is kept of the goods"
-        )
+        raise ProtocolError(RejectionReason.TOO_MUCH, "shipping is already invoiced, or no billable goods remain")
     invoice = _build_invoice(
         order, body, message_id, quantities, body.get("delivery", "lines" not in body and can_invoice_shipping)
     )
@@ -195,7 +195,7 @@ def _on_invoice(order: OrderState, body: EventBody, message_id: bytes) -> OrderS
 def _on_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> OrderState:
     invoice = next((issued for issued in order.invoices if issued.number == body["bill"]), None)
     if invoice is None:
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"there is no invoice {body['bill']}")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"invoice {body['bill']} does not exist")
     earlier_notes = [note for note in order.credit_notes if note.credited_invoice == invoice.number]
     uncredited = Counter[int](dict(invoice.lines))
     for note in earlier_notes:
@@ -206,7 +206,7 @@ def _on_credit_note(order: OrderState, body: EventBody, message_id: bytes) -> Or
     quantities = _select_quantities(body, available)
     can_credit_shipping = invoice.includes_shipping and not any(note.includes_shipping for note in earlier_notes)
     if body.get("delivery") and not can_credit_shipping:
-        raise ProtocolError(RejectionReason.TOO_MUCH, f"no delivery is on invoice {invoice.number}")
+        raise ProtocolError(RejectionReason.TOO_MUCH, f"invoice {invoice.number} has no shipping charge to credit")
     includes_shipping = can_credit_shipping and body.get("delivery", not order.has_shipping_fee)
     credit_note = replace(
         _build_invoice(order, body, message_id, quantities, includes_shipping), credited_invoice=invoice.number
@@ -219,9 +219,9 @@ def _build_invoice(
     order: OrderState, body: EventBody, message_id: bytes, quantities: Mapping[int, int], includes_shipping: bool
 ) -> OrderInvoice:
     if any(issued.number == body["number"] for issued in (*order.invoices, *order.credit_notes)):
-        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"number {body['number']} has been used")
+        raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"number {body['number']} is already in use")
     if not quantities and not includes_shipping:
-        raise ProtocolError(RejectionReason.TOO_MUCH, "there is nothing to put on it")
+        raise ProtocolError(RejectionReason.TOO_MUCH, "the document would be empty")
     lines = tuple(quantities.items())
     total = compute_total(
         ((order.lines[line].quoted, quantity) for line, quantity in lines),
@@ -255,14 +255,14 @@ def _add_amount(before_minor: int, body: EventBody) -> int:
     after_minor = int(before_minor + body["amount_minor"])
     if not 0 <= after_minor <= MAX_PRICE_MINOR:
         raise ProtocolError(
-            RejectionReason.OUT_OF_RANGE, f"in all it comes to {after_minor}, which is not from 0 to {MAX_PRICE_MINOR}"
+            RejectionReason.OUT_OF_RANGE, f"the running total {after_minor} is outside the range 0 to {MAX_PRICE_MINOR}"
         )
     return after_minor
 
 
 def _check_refund_limit(order: OrderState) -> OrderState:
     if order.refunded_minor > max(order.paid_minor, order.reported_paid_minor):
-        raise ProtocolError(RejectionReason.TOO_MUCH, "more than was paid cannot be given back")
+        raise ProtocolError(RejectionReason.TOO_MUCH, "refunds cannot exceed payments")
     return order
 
 
@@ -306,9 +306,9 @@ def _select_quantities(body: EventBody, available: Sequence[int]) -> dict[int, i
     quantities: dict[int, int] = {}
     for line, quantity in body["lines"]:
         if line >= len(available) or line in quantities:
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {line} stands twice, or there is none")
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"line {line} is duplicated or does not exist")
         if quantity > available[line]:
-            raise ProtocolError(RejectionReason.TOO_MUCH, f"line {line} has no {quantity} packs left for this")
+            raise ProtocolError(RejectionReason.TOO_MUCH, f"{quantity} exceeds the remaining quantity of line {line}")
         quantities[line] = quantity
     return quantities
 

@@ -100,9 +100,9 @@ def get_next_status(side: OrderSide, kind: OrderEventKind, status: OrderStatus) 
     """Return the result of *side* sending an event in *status*. Raises ProtocolError (wrong_turn)."""
     transition = TRANSITIONS.get((side, kind))
     if transition is None:
-        raise ProtocolError(RejectionReason.WRONG_TURN, f"'{kind}' is not for the {side} to say")
+        raise ProtocolError(RejectionReason.WRONG_TURN, f"the {side} cannot send '{kind}'")
     if status not in transition.allowed:
-        raise ProtocolError(RejectionReason.WRONG_TURN, f"'{kind}' cannot follow when the order is {status}")
+        raise ProtocolError(RejectionReason.WRONG_TURN, f"'{kind}' is not allowed when the order is {status}")
     return transition.target
 
 

@@ -134,7 +134,7 @@ class CatchUpExchange:
         }
         requested_ids = list(self._missing_ids)[:MAX_ITEMS]
         if not received_ids <= set(requested_ids):
-            raise ProtocolError(RejectionReason.UNASKED, "items came that were not asked for")
+            raise ProtocolError(RejectionReason.UNASKED, "received items that were not requested")
         # An empty response means the items were superseded. Their replacements arrive as later changes.
         for item_id in received_ids or requested_ids:
             del self._missing_ids[item_id]

@@ -32,5 +32,5 @@ def verify_duplicate_proof(proof: bytes, coop_id: bytes, identity: MemberIdentit
     signer, *sides = validation.check_row(decode(signed.body, MAX_TRANSCRIPT_BYTES), _TRANSCRIPT)
     member_id, instance, _ = sides[signer == SessionRole.LISTENER.value]
     if member_id != identity.member_id:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the session was opened for another member")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "the handshake belongs to a different member")
     return bytes(instance)

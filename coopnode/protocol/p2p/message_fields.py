@@ -60,7 +60,7 @@ def validate_prefix(value: Any, name: str) -> None:
 def validate_trie_node(value: Any, name: str) -> None:
     """Validate `[prefix, 0, sixteen summaries]` or `[prefix, 1, chunk]`."""
     if type(value) is not list or len(value) != 3:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' holds lists of three items")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, f"'{name}' must contain lists of three items")
     validate_prefix(value[0], name)
     validation.integer(0, 1)(value[1], name)  # Check the type too, because 0 == False == 0.0.
     if value[1] == 0:
@@ -88,7 +88,7 @@ def make_ranges_validator(*payloads: validation.FieldValidator) -> validation.Fi
         bounds = [row[0] for row in value]
         is_ascending = all(lower < upper for lower, upper in pairwise(bounds[:-1] if bounds[-1] == b"" else bounds))
         if not is_ascending or b"" in bounds[:-1]:
-            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the bounds of '{name}' must ascend")
+            raise ProtocolError(RejectionReason.OUT_OF_RANGE, f"the bounds of '{name}' must be ascending")
 
     return check
 

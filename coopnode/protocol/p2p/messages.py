@@ -450,13 +450,13 @@ def decode_wire_message(data: bytes) -> WireMessage:
     Raises ProtocolError for invalid encoding or shape, or (unknown_kind) for an unknown type.
     """
     if len(data) > MAX_MESSAGE_BYTES:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"a message has at most {MAX_MESSAGE_BYTES} bytes")
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"the message exceeds {MAX_MESSAGE_BYTES} bytes")
     row = unpack(data)
     if type(row) is not list or not row or type(row[0]) is not int:
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "a message is a list that begins with its number")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "a message must be a list that starts with its type number")
     message_type: Any = MESSAGE_TYPES.get(row[0])
     if message_type is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"message {row[0]} is not known here")
+        raise ProtocolError(RejectionReason.UNKNOWN_KIND, f"unknown message type {row[0]}")
     checks = _SHAPES[row[0]]
     if row[0] in _SHORT_FORMS and len(row) == len(checks):
         checks = _SHORT_FORMS[row[0]][0]

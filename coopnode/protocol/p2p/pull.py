@@ -73,8 +73,8 @@ def describe_head_mismatch(head: SignedHead, records: int, size: int) -> str | N
     if (records, size) == (head.record_count, head.record_bytes):
         return None
     return (
-        f"the author's head says {head.record_count} records of {head.record_bytes} bytes, "
-        f"the state that it signs has {records} of {size}"
+        f"the head declares {head.record_count} records of {head.record_bytes} bytes, but its state has "
+        f"{records} records of {size} bytes"
     )
 
 
@@ -171,7 +171,7 @@ class TrieSync:
         if not request.collection:
             return self._receive_state(response.state) if self.collections is None else []
         if not response.items:
-            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the answer holds nothing of what was asked for")
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the response contains none of the requested subtrees")
         # Verify every item before changing any state, so that a bad last item does not lose the earlier prefixes.
         unanswered = dict.fromkeys(request.prefixes)
         changes: list[SubtreeReplacement] = []
@@ -180,7 +180,7 @@ class TrieSync:
         unpacked = 0
         for prefix, node_type, body in response.items:
             if prefix not in unanswered:
-                raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a subtree came that was not asked for")
+                raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "received a subtree that was not requested")
             if unpacked > MAX_UNPACKED_BYTES:
                 break  # The size of the rest is unknown until it is decompressed, so request it again.
             del unanswered[prefix]
@@ -214,7 +214,7 @@ class TrieSync:
         for name in state:
             check_collection(name)
         if [row[0] for row in rows] != sorted(state) or trie.compute_state_root(state) != self.head.state_root:
-            raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the collections are not those that the author signed")
+            raise ProtocolError(RejectionReason.ROOT_MISMATCH, "the collections do not match the signed state root")
         self.collections = state
         records, size = (
             sum(summary.count for summary in state.values()),
@@ -247,7 +247,7 @@ class TrieSync:
         chunk = chunks.decode_chunk(packed, prefix)
         summary = trie.summarize_entries(chunk.entries, len(prefix))
         if summary.hash != expected.hash:
-            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the records are not those that the author signed")
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the records do not match the signed root")
         return SubtreeReplacement(collection, prefix, summary, chunk, packed)
 
     def _receive_node(
@@ -261,9 +261,9 @@ class TrieSync:
         """
         count, total = sum(child.count for child in children), sum(child.size for child in children)
         if len(prefix) >= MAX_TRIE_DEPTH or count <= LEAF_ENTRIES:
-            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a leaf has no nodes below it")
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "a leaf cannot have children")
         if max(count, total) > MAX_INT or any((child.count == 0) != (child.hash == EMPTY_HASH) for child in children):
-            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the counts of the subtrees contradict themselves")
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the subtree counts are inconsistent")
         if trie.join_summaries(children).hash != expected.hash:
-            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the subtrees are not those that the author signed")
+            raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the subtrees do not match the signed root")
         return [(prefix + nibble, child) for nibble, child in zip(trie.HEX, children, strict=True)]

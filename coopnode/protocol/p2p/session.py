@@ -234,7 +234,7 @@ class PeerSession:
                 self._last_activity_ms = now_ms
             if not isinstance(message, ALLOWED_MESSAGES[self.state]):
                 raise ProtocolError(
-                    RejectionReason.OUT_OF_TURN, f"{type(message).__name__} may not come in state {self.state.name}"
+                    RejectionReason.OUT_OF_TURN, f"{type(message).__name__} is not allowed in state {self.state.name}"
                 )
             return self._on_message(message, now_ms)
         except ProtocolError as error:
@@ -252,7 +252,7 @@ class PeerSession:
         At most MAX_REQUESTS_IN_FLIGHT are sent at a time; the rest wait.
         """
         if self.state is not SessionState.OPEN:
-            raise InternalError(f"cannot ask in state {self.state.name}")
+            raise InternalError(f"cannot send a request in state {self.state.name}")
         request_id = self._next_request_id
         self._next_request_id = request_id % (2**32 - 1) + 1
         self._queued_requests.append(replace(request, request=request_id))
@@ -312,10 +312,10 @@ class PeerSession:
             return []
         if self.state is not SessionState.OPEN:
             if now_ms >= self._deadline_ms:
-                return self.close(RejectionReason.TIMED_OUT, "the handshake took too long")
+                return self.close(RejectionReason.TIMED_OUT, "the handshake timed out")
             return []
         if now_ms >= self._last_received_ms + SESSION_TIMEOUT_MS:
-            return self.close(RejectionReason.TIMED_OUT, "nothing was heard for too long")
+            return self.close(RejectionReason.TIMED_OUT, "the peer stopped responding")
         events: list[SessionEvent] = []
         if (
             self._last_ping_ms > self._last_received_ms
@@ -361,13 +361,11 @@ class PeerSession:
 
     def _on_hello(self, hello: HelloMessage) -> list[SessionEvent]:
         if hello.version != SESSION_VERSION:
-            raise ProtocolError(
-                RejectionReason.WRONG_VERSION, f"version {hello.version} of the session is not known here"
-            )
+            raise ProtocolError(RejectionReason.WRONG_VERSION, f"unsupported session version {hello.version}")
         if hello.coop_id != self._local.coop_id:
-            raise ProtocolError(RejectionReason.WRONG_COOP, "the peer belongs to another co-op")
+            raise ProtocolError(RejectionReason.WRONG_COOP, "the peer belongs to a different co-op")
         if hello.instance == self._local.instance or hello.nonce == self._local_hello.nonce:
-            raise ProtocolError(RejectionReason.SAME_NODE, "this node has called itself")
+            raise ProtocolError(RejectionReason.SAME_NODE, "this node connected to itself")
         log = [self._backend.decode_identity(data) for data in hello.log]
         identity = crypto_identity.resolve_identity(
             log, hello.member_id, self._local.get_recorded_identity_id(hello.member_id)
@@ -394,7 +392,7 @@ class PeerSession:
         request, _ = self._in_flight.get(response.request, (None, 0))
         request_type = self._timed_out.get(response.request) if request is None else type(request)
         if request_type is None or not isinstance(response, messages.RESPONSE_TYPES[request_type]):
-            raise ProtocolError(RejectionReason.UNASKED, "an answer came that nobody asked for")
+            raise ProtocolError(RejectionReason.UNASKED, "received an unsolicited response")
         if request is None:
             del self._timed_out[
                 response.request
@@ -411,7 +409,7 @@ class PeerSession:
         request, _ = self._in_flight.pop(busy.request, (None, 0))
         if request is None:
             if self._timed_out.pop(busy.request, None) is None:
-                raise ProtocolError(RejectionReason.UNASKED, "a peer is too busy for what nobody has asked")
+                raise ProtocolError(RejectionReason.UNASKED, "received a busy message for an unknown request")
             return []
         self._send_queued_requests(now_ms)
         return [RequestFailed(request, busy.retry_ms)]

@@ -141,7 +141,9 @@ def parse_account_key(key: bytes) -> AccountKey:
         account_key = AccountKey(0, "", b"")
     is_month = 0 < account_key.month <= MAX_MONTH and 1 <= account_key.month % 100 <= 12
     if account_key.to_key() != key or len(account_key.counterparty) != MEMBER_ID_BYTES or not is_month:
-        raise ProtocolError(RejectionReason.RECORD_KEY, "an account is named by a month, a currency and a member id")
+        raise ProtocolError(
+            RejectionReason.RECORD_KEY, "an account key must consist of a month, a currency and a member ID"
+        )
     return account_key
 
 

@@ -74,13 +74,17 @@ def check_out(
     if tx.orders.list_by_cart(checkout_id):
         return False, PostCommit()
     if not 0 < len(drafts) <= MAX_SELLERS_PER_CHECKOUT:
-        raise InvalidInputError(f"A basket goes to 1 to {MAX_SELLERS_PER_CHECKOUT} shops at a time.")
+        raise InvalidInputError(f"A cart must contain items from 1 to {MAX_SELLERS_PER_CHECKOUT} shops.")
     if not context.is_member or not mailbox.can_send:
-        raise NodeError("This node cannot send orders now. Any other member's can.", status=503, problem="no_orders")
+        raise NodeError(
+            "This site cannot take orders right now. Please order through another member's site.",
+            status=503,
+            problem="no_orders",
+        )
     roster = context.require_membership().roster
     for draft in drafts:
         if not roster.can_sell(draft.seller):
-            raise NotFoundError("There is no such member that sells now.")
+            raise NotFoundError("This shop does not exist or is not currently selling.")
         request_fields = (
             {**destination, "stops": [list(stop) for stop in draft.stops]} if draft.stops else dict(destination)
         )
@@ -107,9 +111,7 @@ def list_checkout_orders(tx: Transaction, access_token: str, *, guests_only: boo
     """Return a token's orders; with *guests_only*, never the member's own. Raises NotFoundError."""
     rows = tx.orders.list_by_cart(hash_access_token(access_token))
     if not rows or (guests_only and rows[0].side != GUEST_SIDE):
-        raise NotFoundError(
-            "There are no orders under this link (any more). A node forgets them some time after their end."
-        )
+        raise NotFoundError("No orders were found for this link. Orders are deleted some time after they end.")
     return rows
 
 
@@ -118,7 +120,7 @@ def get_checkout_order(tx: Transaction, access_token: str, thread_id: str, *, gu
     for row in list_checkout_orders(tx, access_token, guests_only=guests_only):
         if row.thread_id.hex() == thread_id:
             return row
-    raise NotFoundError("There is no such order in this basket.")
+    raise NotFoundError("Order not found.")
 
 
 def serialize_checkout_orders(
@@ -160,7 +162,7 @@ def submit_buyer_event(
     """
     row = get_checkout_order(tx, access_token, thread_id, guests_only=guests_only)
     if kind not in order_operations.MANUAL_EVENTS:
-        raise InvalidInputError("This is nothing to say in an order.")
+        raise InvalidInputError("This order action is not allowed.")
     mailbox = MessageBox(tx, context)
     if kind is OrderEventKind.PLACE_ORDER:
         fields = {**fields, "quote": _parse_quote_id(fields.get("quote"))}
@@ -182,7 +184,7 @@ def erase_guest_data(
     mailbox = MessageBox(tx, context)
     for row in list_checkout_orders(tx, access_token):
         if row.side != GUEST_SIDE:
-            raise InvalidInputError("These are orders of a member: it keeps them itself.")
+            raise InvalidInputError("These orders belong to a member and cannot be deleted here.")
         if row.status in (OrderStatus.REQUESTED, OrderStatus.QUOTED, OrderStatus.ORDERED):
             order_operations.send_order_event(mailbox, row.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
         elif row.status not in (OrderStatus.REJECTED, OrderStatus.CANCELLED):

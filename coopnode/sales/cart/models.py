@@ -174,13 +174,13 @@ def _validate_item(item: CartItem) -> CartItem:
     try:
         records.check_sku(item.sku)
     except (ProtocolError, AttributeError, TypeError):
-        raise InvalidInputError("There is no such article.") from None
+        raise InvalidInputError("Product not found.") from None
     if len(item.seller) != MEMBER_ID_BYTES:
-        raise InvalidInputError("There is no such article.")
+        raise InvalidInputError("Product not found.")
     if type(item.quantity) is not int or not 0 < item.quantity <= MAX_ITEM_QUANTITY:
-        raise InvalidInputError(f"Of one article you can order 1 to {MAX_ITEM_QUANTITY}.")
+        raise InvalidInputError(f"The quantity must be between 1 and {MAX_ITEM_QUANTITY}.")
     return item
 
 
 def _cart_full_error() -> InvalidInputError:
-    return InvalidInputError("The basket is full. Order what is in it, then go on.", problem="basket_full")
+    return InvalidInputError("Your cart is full. Check out before adding more items.", problem="basket_full")

@@ -72,9 +72,7 @@ def set_discount(
     _validate_discount(context, value | _parse_conditions(typed))
     key, existing = _make_key(name), own_records.get_own_records(tx, context, DISCOUNT)
     if key not in existing and len(existing) >= MAX_DISCOUNT_RULES:
-        raise InvalidInputError(
-            f"You give {MAX_DISCOUNT_RULES} discounts already, and buyers' nodes look at no more. Remove one first."
-        )
+        raise InvalidInputError(f"You already have the maximum of {MAX_DISCOUNT_RULES} discounts. Remove one first.")
     return _save_discount(tx, context, key, value | _parse_conditions(typed))
 
 
@@ -83,7 +81,7 @@ def remove_discount(tx: Transaction, context: NodeContext, *, name: str) -> tupl
     """Delete a discount."""
     key = _make_key(name)
     if own_records.get_own_record(tx, context, DISCOUNT, key) is None:
-        raise NotFoundError(f"You give no discount called '{truncate_input(name)}'.")
+        raise NotFoundError(f"There is no discount named '{truncate_input(name)}'.")
     return _save_discount(tx, context, key, None)
 
 
@@ -116,7 +114,7 @@ def _parse_amount(fields: Mapping[str, str], currency: str) -> Json:
     """Parse the percentage or fixed unit price. Raises InvalidInputError."""
     percent, price = fields.get("percent", "").strip().rstrip("%"), fields.get("price", "").strip()
     if bool(percent) == bool(price):
-        raise InvalidInputError("Say either how many percent you take off, or what a pack costs.")
+        raise InvalidInputError("Enter either a percentage or a fixed unit price.")
     currency = fields.get("currency", "").strip().upper() or currency
     try:
         if price:
@@ -125,7 +123,7 @@ def _parse_amount(fields: Mapping[str, str], currency: str) -> Json:
     except ParseError as error:
         raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:].rstrip('.')}.") from error
     if remainder or not 0 < off_bp <= discounts.BASIS_POINTS:
-        raise InvalidInputError("Write how many percent you take off: more than 0, 100 at most, such as 10 or 7.5.")
+        raise InvalidInputError("Enter a percentage above 0 and up to 100, such as 10 or 7.5.")
     return {"off_bp": off_bp}
 
 
@@ -138,7 +136,7 @@ def _parse_conditions(fields: Mapping[str, str]) -> Json:
         conditions["tag"] = tag
     if min_quantity := fields.get("from_packs", "").strip():
         if not _QUANTITY_PATTERN.fullmatch(min_quantity):
-            raise InvalidInputError("Write from how many packs on it holds as a whole number, such as 10.")
+            raise InvalidInputError("Enter the minimum quantity as a whole number, such as 10.")
         conditions["from_packs"] = int(min_quantity)
     if day := fields.get("until", "").strip():
         conditions["until_ms"] = parse_date_ms(day) + DAY_MS - 1
@@ -155,9 +153,9 @@ def _save_discount(
 def _make_key(name: str) -> bytes:
     key = " ".join(name.casefold().split()).encode()
     if not key:
-        raise InvalidInputError("Give this discount a name: buyers read it beside the price.")
+        raise InvalidInputError("Enter a name for the discount. Buyers see it next to the price.")
     if len(key) > MAX_KEY_BYTES:
-        raise InvalidInputError("Give this discount a shorter name.")
+        raise InvalidInputError("The discount name is too long.")
     return key
 
 
@@ -165,17 +163,15 @@ def _validate_discount(context: NodeContext, value: Mapping[str, Any]) -> None:
     """Reject a discount that is well-formed but could never apply."""
     roster, audience = context.require_membership().roster, value.get("who")
     if audience == NAMED and not value.get("members"):
-        raise InvalidInputError("Say which members get this discount.")
+        raise InvalidInputError("Select the members who get this discount.")
     if not all(map(roster.is_member, value.get("members", ()))):
-        raise InvalidInputError("One of these members does not belong to the co-op (any more).")
+        raise InvalidInputError("One of the selected members is not a current member of the co-op.")
     if audience == CRITERION and value.get("criterion") not in parameters.get_criteria(roster.policy):
-        raise InvalidInputError(
-            "The members have voted no such criterion. `coopnode policy list` shows those that there are."
-        )
+        raise InvalidInputError("Unknown criterion. Run `coopnode policy list` to see the voted criteria.")
     if audience == MUTUAL and "off_bp" not in value:
-        raise InvalidInputError("A discount for those who give the same back is a percentage, not a price.")
+        raise InvalidInputError("A reciprocal discount must be a percentage, not a fixed price.")
     if "until_ms" in value and value["until_ms"] < context.env.now_ms():
-        raise InvalidInputError("This discount would be over already: choose a later day.")
+        raise InvalidInputError("The discount end date is in the past. Choose a later date.")
 
 
 def _serialize_discount(rule: DiscountRule, catalog: CatalogReader, now_ms: int) -> Json:

@@ -65,20 +65,20 @@ def open_group_buy(
         "coopnode coop roster",
     )
     if supplier == context.member_id:
-        raise InvalidInputError("These are your own goods. Give them a price for many packs instead.")
+        raise InvalidInputError("You cannot open a group buy for your own product. Add price tiers instead.")
     listing = SellerTerms(tx, context, supplier).get_listing(sku) if roster.can_sell(supplier) else None
     if listing is None or "price_minor" not in listing:
-        raise NotFoundError(f"This member has no article '{truncate_input(sku)}' with a price.")
+        raise NotFoundError(f"This member has no product '{truncate_input(sku)}' with a price.")
     if not 1 <= days <= MAX_OPEN_DAYS:
-        raise InvalidInputError(f"A pool is open for 1 to {MAX_OPEN_DAYS} days.")
+        raise InvalidInputError(f"A group buy must stay open for 1 to {MAX_OPEN_DAYS} days.")
     if min(least, pieces) < 1 or min(most, own, spare) < 0 or max(least * pieces, most, own, spare) > _MAX_PIECES:
-        raise InvalidInputError(f"A pool has 1 to {_MAX_PIECES} pieces.")
+        raise InvalidInputError(f"Quantities in a group buy must be between 1 and {_MAX_PIECES}.")
     least = max(least, listing.get("minimum", 1))
     if most and most < least * pieces - spare:
-        raise InvalidInputError("It would be full before there is enough to buy.")
+        raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
     destination, customer = service.get_own_delivery_details(mailbox)
     if "address" not in customer:
-        raise InvalidInputError("Say first where the goods shall go: put your address into the profile of your shop.")
+        raise InvalidInputError("Add a delivery address to your shop profile first.")
     name = " ".join((title or listing["title"]).split())
     group_buy = GroupBuy(
         name,
@@ -160,7 +160,7 @@ def leave_group_buy(tx: Transaction, context: NodeContext, *, pool: str) -> tupl
     mailbox, entry = MessageBox(tx, context), find_group_buy(tx, context, pool, include_inactive=True)
     share = participation.find_own_share(tx, entry)
     if share is None or entry.organizer == context.member_id:
-        raise NotFoundError("You have no share in this pool.")
+        raise NotFoundError("You have no share in this group buy.")
     order_operations.send_order_event(mailbox, share.thread_id, OrderSide.BUYER, OrderEventKind.CANCEL, {})
     return _serialize_group_buy(tx, context, entry, CatalogReader(tx, context)), mailbox.post_commit
 
@@ -170,18 +170,18 @@ def close_group_buy(tx: Transaction, context: NodeContext, *, pool: str, off: bo
     """Close an own group buy early and order, or with *off*, cancel it before it is bought."""
     mailbox, entry = MessageBox(tx, context), find_group_buy(tx, context, pool)
     if entry.organizer != context.member_id:
-        raise InvalidInputError("Only the organiser can close a pool.")
+        raise InvalidInputError("Only the organizer can close a group buy.")
     seller.require_synced(context)
     if off and entry.group_buy.state in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):
         service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "off")
     elif not off and entry.group_buy.state is GroupBuyStatus.OPEN:
         if entry.group_buy.missing_pieces:  # closing would cancel it, which is not what the user asked for
             raise InvalidInputError(
-                f"Too few have joined so far. Pieces that are still missing: {entry.group_buy.missing_pieces}."
+                f"The minimum has not been reached. Units still needed: {entry.group_buy.missing_pieces}."
             )
         service.close_and_purchase(mailbox, entry.key, entry.group_buy)
     else:
-        raise InvalidInputError("This pool has been closed.")
+        raise InvalidInputError("This group buy is already closed.")
     updated = queries.get_own_group_buy(tx, context, entry.key) or entry.group_buy
     return _serialize_group_buy(
         tx, context, GroupBuyEntry(entry.organizer, entry.key, updated), CatalogReader(tx, context)
@@ -200,9 +200,9 @@ def find_group_buy(
         entry for entry in entries if needle and entry.key.startswith(needle)
     ]
     if not matches:
-        raise NotFoundError(f"There is no pool '{truncate_input(text)}'. `coopnode pool list` shows all.")
+        raise NotFoundError(f"Group buy '{truncate_input(text)}' does not exist. Run `coopnode pool list` to see all.")
     if len(matches) > 1:
-        raise InvalidInputError(f"Several pools begin with '{truncate_input(text)}': write more of the name.")
+        raise InvalidInputError(f"Several group buys start with '{truncate_input(text)}'. Enter more characters.")
     return matches[0]
 
 

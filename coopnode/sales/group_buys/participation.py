@@ -31,15 +31,17 @@ def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, custom
     """Request a share, commit to ordering it and return its thread ID. Raises InvalidInputError."""
     group_buy, context = entry.group_buy, mailbox.context
     if entry.organizer == context.member_id:
-        raise InvalidInputError("You organise this pool: what you take yourself is said when it is opened.")
+        raise InvalidInputError("You are the organizer. Your own share is set when you open the group buy.")
     if group_buy.state is not GroupBuyStatus.OPEN or context.env.now_ms() > group_buy.closes_ms:
-        raise InvalidInputError("This pool has closed.")
+        raise InvalidInputError("This group buy has closed.")
     if find_own_share(mailbox.tx, entry) is not None:
-        raise InvalidInputError("You are in this pool already. To take more or less, leave it and join again.")
+        raise InvalidInputError(
+            "You have already joined this group buy. To change your quantity, leave and join again."
+        )
     if pieces < 1:
-        raise InvalidInputError("Take at least one piece.")
+        raise InvalidInputError("The quantity must be at least 1.")
     if group_buy.most and group_buy.taken + pieces > group_buy.most:
-        raise InvalidInputError(f"There are only {group_buy.most - group_buy.taken} pieces left in this pool.")
+        raise InvalidInputError(f"Only {group_buy.most - group_buy.taken} units are left in this group buy.")
     price_limit = PriceLimit(pieces * group_buy.most_minor, group_buy.currency)
     items = [(entry.key, pieces)]
     return buyer.request_quote(
@@ -61,9 +63,7 @@ def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
     ):  # not ordered automatically, so it differs from the agreed terms
         return
     if order.status is not OrderStatus.REQUESTED:
-        raise InvalidInputError(
-            "Your share has been bought for you. Write to the organiser: it can call the share off."
-        )
+        raise InvalidInputError("Your share has already been bought. Ask the organizer to cancel it.")
     organizer, now_ms = get_party_member_id(order.seller), mailbox.context.env.now_ms()
     if not mailbox.context.require_membership().roster.can_sell(organizer):
         return  # an organizer who cannot sell cannot complete the group buy
@@ -72,7 +72,8 @@ def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
         return
     if group_buy.state is not GroupBuyStatus.OPEN or now_ms > group_buy.closes_ms:
         raise InvalidInputError(
-            "The pool has closed, and is being bought. You are free if it has not come about in two weeks."
+            "The group buy has closed and the goods are being ordered. You can leave if it is not completed "
+            "within two weeks."
         )
     if not group_buy.may_leave:
-        raise InvalidInputError("Who has joined this pool stays in it until it closes. Write to the organiser.")
+        raise InvalidInputError("Participants cannot leave this group buy. Contact the organizer.")

@@ -50,19 +50,19 @@ RETENTION_MS = 90 * 24 * 3600 * 1000
 """How long a finished group buy stays visible."""
 
 CANCELLATION_MESSAGES = {
-    "missed": "Too few have joined: the pool was not bought, and you owe nothing.",
-    "dearer": "The goods cannot be had as the pool had them any more: nothing was bought, and you owe nothing.",
-    "refused": "The owner of the goods could not deliver: nothing is bought, and you owe nothing.",
-    "silent": "The owner of the goods has not answered in time: nothing was bought, and you owe nothing.",
-    "gone": "The owner of the goods, or the organiser, sells nothing now: nothing was bought, and you owe nothing.",
-    "off": "The organiser has called the pool off: you owe nothing.",
+    "missed": "The group buy did not reach its minimum. Nothing was bought and you owe nothing.",
+    "dearer": "The goods are no longer available on the group buy's terms. Nothing was bought and you owe nothing.",
+    "refused": "The supplier could not deliver. Nothing was bought and you owe nothing.",
+    "silent": "The supplier did not respond in time. Nothing was bought and you owe nothing.",
+    "gone": "The supplier or the organizer is no longer selling. Nothing was bought and you owe nothing.",
+    "off": "The organizer cancelled the group buy. You owe nothing.",
 }
 """Messages by the cancellation reason in the record."""
-CLOSED_MESSAGE = "This pool has closed. Look for the next one."
-FULL_MESSAGE = "So many are not left in this pool: ask for fewer."
-INVALID_SHARE_MESSAGE = "Shares are for members, and for whole pieces of one pool."
-NOT_A_MEMBER_MESSAGE = "Shares are for members of the co-op, and you have left it."
-SHORTAGE_MESSAGE = "There was not enough for your share: you owe nothing."
+CLOSED_MESSAGE = "This group buy has closed."
+FULL_MESSAGE = "Not enough units are left in this group buy. Request fewer."
+INVALID_SHARE_MESSAGE = "Only members can join, and only for whole units of a single group buy."
+NOT_A_MEMBER_MESSAGE = "Only current members of the co-op can join a group buy."
+SHORTAGE_MESSAGE = "There was not enough stock for your share. You owe nothing."
 AUTOMATIC_MESSAGES = frozenset(
     {
         *CANCELLATION_MESSAGES.values(),
@@ -189,7 +189,7 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
     purchase = _find_bulk_order(mailbox, key)
     if purchase is not None and purchase.status in (*_PENDING_STATUSES, OrderStatus.ACCEPTED):
         order = _load_order(mailbox, purchase.thread_id)
-        body = {"step": OrderEventKind.CANCEL.value, "why": "The pool for which this was is off."}
+        body = {"step": OrderEventKind.CANCEL.value, "why": "The group buy for this order was cancelled."}
         mailbox.send(events.ORDER_MESSAGE_KIND, body, thread_id=purchase.thread_id, to=[order.seller])
     for row in mailbox.tx.orders.list_group_buy_shares(queries.derive_checkout_id(mailbox.context.member_id, key)):
         if row.status in _PENDING_STATUSES:
@@ -304,7 +304,7 @@ def _build_share_quote(
     fee_minor: int,
 ) -> dict[str, Any]:
     """Build the quote for one share. Prices include tax at the supplier's rate."""
-    assert purchase.quote is not None, "what was bought was quoted"
+    assert purchase.quote is not None, "a purchase always has a quote"
     quoted = purchase.lines[0].quoted
     line = {"sku": key, "title": group_buy.title, **({"tax_bp": quoted["tax_bp"]} if "tax_bp" in quoted else {})}
     method = {"name": PICKUP_METHOD_NAME, "way": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
@@ -398,7 +398,7 @@ def _find_bulk_order(mailbox: MessageBox, key: str) -> OrderRow | None:
 
 def _load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
     order = reduce_thread(mailbox.load_thread(thread_id))
-    assert order is not None, "only whole orders are in the list of orders"
+    assert order is not None, "only complete orders are indexed"
     return order
 
 

@@ -197,7 +197,7 @@ def _find_unit_price(amount_minor: int, quantity: int, unit_price: Fraction) -> 
             scaled = _round_half_up(candidate * 10**digits)
             if _round_half_up(Fraction(scaled * quantity, 10**digits)) == amount_minor:
                 return Decimal(scaled).scaleb(-digits)
-    raise AssertionError("some number of decimals is enough")
+    raise AssertionError("unreachable: enough decimals always reproduce the amount")
 
 
 def _round_half_up(value: Fraction) -> int:

@@ -38,15 +38,19 @@ def parse_iban(text: str) -> str:
     iban = "".join(text.split()).upper()
     if not _IBAN.fullmatch(iban):
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is no IBAN: it begins with two letters and two digits, such as DE89."
+            f"'{truncate_input(text)}' is not a valid IBAN: it must start with two letters and two digits, such "
+            "as DE89."
         )
     length = _IBAN_LENGTHS.get(iban[:2], len(iban))
     if len(iban) != length:
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is no IBAN: with {iban[:2]} it has {length} signs, not {len(iban)}."
+            f"'{truncate_input(text)}' is not a valid IBAN: expected {length} characters for {iban[:2]}, got "
+            f"{len(iban)}."
         )
     if int("".join(str(int(char, 36)) for char in iban[4:] + iban[:4])) % 97 != 1:
-        raise InvalidInputError(f"'{truncate_input(text)}' is no IBAN: a digit is wrong, or two have changed places.")
+        raise InvalidInputError(
+            f"'{truncate_input(text)}' is not a valid IBAN: the check digits do not match. Check for typos."
+        )
     return iban
 
 
@@ -54,7 +58,9 @@ def parse_bic(text: str) -> str:
     """Normalize and validate a BIC. Raises InvalidInputError."""
     bic = "".join(text.split()).upper()
     if not _BIC.fullmatch(bic):
-        raise InvalidInputError(f"'{truncate_input(text)}' is no BIC: it has 8 or 11 signs, such as COBADEFF.")
+        raise InvalidInputError(
+            f"'{truncate_input(text)}' is not a valid BIC: expected 8 or 11 characters, such as COBADEFF."
+        )
     return bic
 
 

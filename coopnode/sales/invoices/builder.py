@@ -49,7 +49,7 @@ def build_document(
     """Build one document. *number* is "" for the order and its confirmation. Raises NotFoundError."""
     if (kind, number) not in list_documents(order):
         label = f"{kind} {truncate_input(number)}".rstrip()
-        raise NotFoundError(f"This order has no such paper: {label}.")
+        raise NotFoundError(f"This order has no document '{label}'.")
     base = OrderDocument(
         kind,
         number or order.number or thread_id.hex(),
@@ -93,7 +93,7 @@ def _build_order_document(order: OrderState, base: OrderDocument) -> OrderDocume
         else OrderEventKind.PLACE_ORDER
     )
     entry = _find_last_event(order, event_kind)
-    assert entry is not None, "a paper is there because somebody has written it"
+    assert entry is not None, "every listed document has an event"
     quantities = {index: line.accepted if is_confirmation else line.ordered for index, line in enumerate(order.lines)}
     nonzero = {index: quantity for index, quantity in quantities.items() if quantity}
     shipping = order.shipping_method if nonzero else None

@@ -85,7 +85,7 @@ def void_invoice(
 def load_document(mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str = "") -> OrderDocument:
     """Build an order's document. Raises NotFoundError, or InvalidInputError for an unknown kind."""
     if kind_name not in set(DocumentKind):
-        raise InvalidInputError(f"There is no paper called '{kind_name[:40]}'. There are: {', '.join(DocumentKind)}.")
+        raise InvalidInputError(f"Unknown document type '{kind_name[:40]}'. Choose one of: {', '.join(DocumentKind)}.")
     order, kind = order_operations.load_order(mailbox, thread_id), DocumentKind(kind_name)
     if not number:
         number = next(

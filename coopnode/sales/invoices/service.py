@@ -95,7 +95,7 @@ def save_invoice_settings(tx: Transaction, updates: Mapping[str, Any]) -> Invoic
     field_types = {field.name: type(field.default) for field in fields(InvoiceSettings)}
     for name, value in updates.items():
         if name not in field_types or type(value) is not field_types[name]:
-            raise InvalidInputError(f"'{name}' cannot stand on an invoice like this.")
+            raise InvalidInputError(f"Unknown invoice setting '{name}', or its value has the wrong type.")
     stripped: dict[str, Any] = {
         name: value.strip() if isinstance(value, str) else value for name, value in updates.items()
     }
@@ -132,12 +132,12 @@ def build_invoice_fields(
     settings, now_ms = load_invoice_settings(mailbox.tx), mailbox.context.env.now_ms()
     if settings.exempt and order.exemption_category:
         raise InvalidInputError(
-            "This order was sold without its tax, and your invoices say that you charge none at all."
+            "This order was sold with tax removed, but your invoice settings say that you never charge tax."
         )
     if settings.exempt and any(line.quoted.get("tax_bp") for line in order.lines):
         raise InvalidInputError(
-            "Your invoices say that you charge no tax, but goods of this order were sold with tax. "
-            "Clear that sentence, or write this invoice elsewhere."
+            "Your invoice settings say that you charge no tax, but this order includes tax. Clear the "
+            "exemption reason, or issue this invoice elsewhere."
         )
     seller = get_issuer_details(mailbox.tx, mailbox.context, settings)
     number = (
@@ -175,7 +175,7 @@ def build_full_credit_note(order: OrderState, number: str) -> Json:
     can_credit_shipping = invoice.includes_shipping and not any(note.includes_shipping for note in earlier_notes)
     rows = [[line, quantity] for line, quantity in sorted(remaining.items()) if quantity]
     if not rows and not can_credit_shipping:
-        raise InvalidInputError("All of this invoice has been taken back.")
+        raise InvalidInputError("This invoice has already been fully credited.")
     return {"bill": invoice.number, "delivery": can_credit_shipping} | ({"lines": rows} if rows else {})
 
 
@@ -242,21 +242,21 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
         bic=bank_details.parse_bic(settings.bic) if settings.bic else "",
     )
     if settings.abroad not in ("", "goods", "services"):
-        raise InvalidInputError("Firms abroad can buy 'goods' or 'services' without tax, or nothing.")
+        raise InvalidInputError("Tax-free sales to EU businesses must be 'goods', 'services' or empty.")
     if (settings.abroad or settings.reverse or settings.exports) and (
         settings.exempt or not tax_ids.get_vat_country(settings.vat_id)
     ):
         raise InvalidInputError(
-            "To sell some things without tax, you need a VAT id of the European Union, and charge tax else."
+            "Tax-free sales require an EU VAT ID and cannot be combined with a general tax exemption."
         )
     if not 0 <= settings.days <= MAX_PAYMENT_DAYS:
-        raise InvalidInputError(f"Buyers can have up to {MAX_PAYMENT_DAYS} days to pay.")
+        raise InvalidInputError(f"Payment terms must be between 0 and {MAX_PAYMENT_DAYS} days.")
     if not _PREFIX_PATTERN.fullmatch(settings.prefix):
-        raise InvalidInputError("Before the number there can be up to 12 letters, digits and '-'.")
+        raise InvalidInputError("The invoice prefix can have up to 12 letters, digits and hyphens.")
     issuer = {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
     probe = {"step": OrderEventKind.INVOICE.value, "number": "-", "issued_ms": 0, "seller": {"name": "-"} | issuer}
     try:
         events.parse_event_kind(probe | ({"text": settings.note} if settings.note else {}))
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot stand on an invoice: {error.detail}.") from error
+        raise InvalidInputError(f"Invalid invoice settings: {error.detail}.") from error
     return settings

@@ -16,8 +16,8 @@ INVOICE_CODE, CREDIT_NOTE_CODE = "380", "381"
 SEPA_TRANSFER, TRANSFER = "58", "30"
 """UNCL 4461 payment means codes."""
 DUE_ON_RECEIPT_NOTE = "Payable on receipt."
-CENTRAL_BILLING_NOTE = "Paid through the co-op's bill of the month. Do not pay it by itself."
-CREDIT_TERMS_NOTE = "Given back to the buyer, or taken off what is owed."
+CENTRAL_BILLING_NOTE = "Settled through the co-op's monthly statement. Do not pay separately."
+CREDIT_TERMS_NOTE = "Refunded to the buyer or offset against the balance due."
 
 
 def render_invoice(document: OrderDocument) -> str:
@@ -140,7 +140,7 @@ def _render_tax_total(document: OrderDocument) -> str:
 
 
 def _render_line(line: DocumentLine, currency: str, is_credit: bool) -> str:
-    assert line.amounts is not None, "what is on an invoice has a price"
+    assert line.amounts is not None, "invoice lines always have amounts"
     name, quantity = ("CreditNoteLine", "CreditedQuantity") if is_credit else ("InvoiceLine", "InvoicedQuantity")
     return aggregate_element(
         name,

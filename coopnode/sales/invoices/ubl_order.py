@@ -15,7 +15,7 @@ ACCEPTED, CHANGED, REJECTED = "AP", "CA", "RE"
 """UNCL 4343 response codes for the whole order."""
 LINE_ACCEPTED, LINE_CHANGED, LINE_REJECTED = "5", "3", "7"
 """UNCL 1229 line status codes."""
-OUTSTANDING_REASON = "Comes with another parcel."
+OUTSTANDING_REASON = "To follow in a later shipment."
 
 
 def render_order(document: OrderDocument) -> str:
@@ -97,7 +97,7 @@ def _render_header(document: OrderDocument, transaction: str, profile: str, numb
 
 
 def _render_order_line(line: DocumentLine, currency: str) -> str:
-    assert line.amounts is not None, "what is ordered has a price"
+    assert line.amounts is not None, "order lines always have amounts"
     return aggregate_element(
         "LineItem",
         basic_element("ID", str(line.number))

@@ -87,7 +87,7 @@ def request_quote(
         events.parse_event_kind(body)
         events.validate_private_fields(private)
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be ordered: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(f"Cannot place this order: {error.detail}.", problem=error.reason.value) from error
     thread_id = mailbox.context.env.random_bytes(messages.THREAD_ID_BYTES)
     save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""))
     # The VAT ID may affect the quoted tax. All other private data is sent with the order.
@@ -147,7 +147,7 @@ def advance_buyer_order(mailbox: MessageBox, thread_id: bytes, order: OrderState
     method_index = find_authorized_method(order, authorization)
     if method_index is None or not _is_request_recent(order, mailbox.context.env.now_ms()):
         return
-    assert order.request is not None, "a quote answers a question"
+    assert order.request is not None, "a quote always follows a request"
     if "stops" in order.request:
         _order_pickup_route(mailbox, thread_id, order, authorization, method_index)
     else:
@@ -192,7 +192,7 @@ def _order_pickup_route(
     mailbox: MessageBox, thread_id: bytes, order: OrderState, authorization: PriceLimitRow, method_index: int
 ) -> None:
     """Order a pickup route once all its sellers respond; request a new quote if any dropped out."""
-    assert order.request is not None, "a quote answers a question"
+    assert order.request is not None, "a quote always follows a request"
     sibling_orders = [
         row for row in mailbox.tx.orders.list_by_cart(authorization.cart_id) if row.thread_id != thread_id
     ]
@@ -207,7 +207,7 @@ def _order_pickup_route(
         _send_event(mailbox, thread_id, order, {**order.request, "stops": stops})
     else:
         _send_event(
-            mailbox, thread_id, order, {"step": OrderEventKind.CANCEL.value, "why": "Nothing is left to be fetched."}
+            mailbox, thread_id, order, {"step": OrderEventKind.CANCEL.value, "why": "There is nothing left to pick up."}
         )
 
 
@@ -227,11 +227,11 @@ def place_order(
     Raises InvalidInputError for an unusable method, or ProtocolError if *extra_fields* is malformed.
     """
     if order.quote is None or type(method_index) is not int or not 0 <= method_index < len(order.quote["delivery"]):
-        raise InvalidInputError("There is no quote with this way of delivery.")
+        raise InvalidInputError("This shipping method is not part of the quote.")
     authorization, method = mailbox.tx.orders.get_price_limit(thread_id), order.quote["delivery"][method_index]
     if method["way"] != ShippingKind.PICKUP and not _has_shipping_address(order, authorization):
         raise InvalidInputError(
-            "The shop has no address to send it to. Fetch it, or order anew and say where it shall go."
+            "The shop has no shipping address for you. Choose pickup, or place a new order with an address."
         )
     body = {
         "quote": order.quote_id,
@@ -262,7 +262,7 @@ def find_shipping_method(order: OrderState, name: str, *, can_ship: bool = True)
     The seller controls the order of methods, so it implies no preference. Without *can_ship*, only pickup is
     considered.
     """
-    assert order.quote is not None, "ways of delivery stand in the quote"
+    assert order.quote is not None, "shipping methods come from the quote"
     methods = [
         (method_index, method)
         for method_index, method in enumerate(order.quote["delivery"])

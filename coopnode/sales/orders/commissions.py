@@ -75,7 +75,7 @@ def _get_commission(order: OrderState, thread_id: bytes) -> CommissionRow | None
 def _validate_message(message: DirectMessage, first: DirectMessage | None) -> None:
     """Reject a message that is not from one seller to one storefront about one order."""
     if len(message.recipients) != 1 or (first is not None and first.author != message.author):
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "what a storefront gets is said by the owner that owes it")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "only the seller that owes a commission can report it")
     commissions.check_commission(message.body, message.thread_id)
 
 

@@ -36,11 +36,13 @@ MAX_MESSAGES_PER_SIDE = 500
 def validate_order_message(message: DirectMessage, first: DirectMessage | None) -> None:
     """Reject a message that is not between the order's buyer and seller, or is over the quota."""
     if len(message.recipients) != 1:
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order is between a buyer and one owner of goods")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "an order must have exactly one seller")
     if message.number >= MAX_MESSAGES_PER_SIDE:
-        raise ProtocolError(RejectionReason.QUOTA, f"an order has at most {MAX_MESSAGES_PER_SIDE} letters of each side")
+        raise ProtocolError(
+            RejectionReason.QUOTA, f"an order can have at most {MAX_MESSAGES_PER_SIDE} messages from each side"
+        )
     if first is not None and first.parties != message.parties:
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "the order is between two others")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "the order belongs to other parties")
 
 
 def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
@@ -87,7 +89,7 @@ def handle_order_thread(mailbox: MessageBox, thread_id: bytes) -> None:
             if side is OrderSide.BUYER:
                 group_buy_service.handle_bulk_order(mailbox, order)
         except ProtocolError as error:  # the thread is full; do not block other orders
-            log.warning("order %s is left as it is: %s", thread_id.hex(), error.detail)
+            log.warning("Skipping automatic handling of order %s: %s", thread_id.hex(), error.detail)
 
 
 def get_next_action(order: OrderState, side: OrderSide) -> str:

@@ -32,15 +32,15 @@ _MAX_TITLES = 3
 
 def get_status_label(status: str) -> str:
     labels = {
-        OrderStatus.REQUESTED: _("price asked"),
+        OrderStatus.REQUESTED: _("quote requested"),
         OrderStatus.QUOTED: _("offered"),
         OrderStatus.ORDERED: _("ordered"),
         OrderStatus.ACCEPTED: _("accepted"),
-        OrderStatus.SHIPPED: _("on its way"),
+        OrderStatus.SHIPPED: _("shipped"),
         OrderStatus.RECEIVED: _("received"),
         OrderStatus.COMPLETED: _("completed"),
         OrderStatus.REJECTED: _("refused"),
-        OrderStatus.CANCELLED: _("called off"),
+        OrderStatus.CANCELLED: _("cancelled"),
     }
     return labels.get(OrderStatus(status), status)
 
@@ -48,22 +48,22 @@ def get_status_label(status: str) -> str:
 def get_next_action_label(kind: str) -> str:
     """Return a short prompt for the next action, or "" if there is none."""
     labels = {
-        OrderEventKind.ACCEPT: _("Accept it"),
-        OrderEventKind.SHIPMENT: _("Pack and send"),
-        OrderEventKind.RECEIVE_RETURN: _("Take goods back"),
-        OrderEventKind.COMMENT: _("Answer the complaint"),
-        OrderEventKind.CONFIRM_PAYMENT: _("Has the money come?"),
-        OrderEventKind.REFUND: _("Give money back"),
-        OrderEventKind.PLACE_ORDER: _("Say yes to the price"),
-        OrderEventKind.RECEIVE: _("Has it come?"),
+        OrderEventKind.ACCEPT: _("Accept order"),
+        OrderEventKind.SHIPMENT: _("Ship order"),
+        OrderEventKind.RECEIVE_RETURN: _("Receive return"),
+        OrderEventKind.COMMENT: _("Reply to complaint"),
+        OrderEventKind.CONFIRM_PAYMENT: _("Confirm payment"),
+        OrderEventKind.REFUND: _("Issue refund"),
+        OrderEventKind.PLACE_ORDER: _("Review quote"),
+        OrderEventKind.RECEIVE: _("Confirm receipt"),
     }
     return labels.get(OrderEventKind(kind), "") if kind else ""
 
 
 def get_shipment_status_label(state: str) -> str:
     labels = {
-        ShipmentStatus.READY: _("ready to be fetched"),
-        ShipmentStatus.SHIPPED: _("on its way"),
+        ShipmentStatus.READY: _("ready for pickup"),
+        ShipmentStatus.SHIPPED: _("shipped"),
         ShipmentStatus.DELIVERED: _("delivered"),
     }
     return labels.get(ShipmentStatus(state), state)
@@ -72,12 +72,12 @@ def get_shipment_status_label(state: str) -> str:
 def get_unavailable_label(reason: str) -> str:
     """Return why an item was not quoted as requested."""
     labels = {
-        UNKNOWN_SKU: _("not in this shop"),
-        NO_PRICE: _("has no price"),
+        UNKNOWN_SKU: _("not sold by this shop"),
+        NO_PRICE: _("price on request"),
         SOLD_OUT: _("sold out"),
-        LIMITED_STOCK: _("there are fewer"),
-        MINIMUM_QUANTITY: _("is sold in larger lots"),
-        OTHER_CURRENCY: _("is sold in another currency"),
+        LIMITED_STOCK: _("limited stock"),
+        MINIMUM_QUANTITY: _("minimum quantity applies"),
+        OTHER_CURRENCY: _("sold in another currency"),
     }
     return labels.get(reason, reason)
 
@@ -87,56 +87,56 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
     body = event.message.body
     match event.kind:
         case OrderEventKind.REQUEST_QUOTE:
-            return _("Asked for a price")
+            return _("Quote requested")
         case OrderEventKind.QUOTE:
             lowest_minor = min(
                 (compute_quote_total(body, number).total_minor for number in range(len(body["delivery"]))), default=0
             )
-            return _("Offered from {amount}", amount=i18n.format_decimal(format_minor(lowest_minor, body["currency"])))
+            return _("Quoted from {amount}", amount=i18n.format_decimal(format_minor(lowest_minor, body["currency"])))
         case OrderEventKind.PLACE_ORDER:
-            return _("Ordered for {amount}", amount=_format_amount(order, body["total_minor"]))
+            return _("Order placed for {amount}", amount=_format_amount(order, body["total_minor"]))
         case OrderEventKind.ACCEPT:
-            return _("Accepted as {number}", number=body["number"]) + _format_partial_suffix(order, body)
+            return _("Accepted as order {number}", number=body["number"]) + _format_partial_suffix(order, body)
         case OrderEventKind.REJECT:
-            return _("Refused")
+            return _("Rejected")
         case OrderEventKind.CANCEL:
-            return _("Called off") + _format_partial_suffix(order, body)
+            return _("Cancelled") + _format_partial_suffix(order, body)
         case OrderEventKind.SHIPMENT:
             return _describe_shipment(order, body)
         case OrderEventKind.RECEIVE:
             return _("Received") + _format_partial_suffix(order, body)
         case OrderEventKind.REQUEST_RETURN:
-            return _("Wants to give back") + _format_partial_suffix(order, body)
+            return _("Return requested") + _format_partial_suffix(order, body)
         case OrderEventKind.RECEIVE_RETURN:
-            return _("Taken back") + _format_partial_suffix(order, body)
+            return _("Return received") + _format_partial_suffix(order, body)
         case OrderEventKind.INVOICE:
             return _("Invoice {number}", number=body["number"])
         case OrderEventKind.CREDIT_NOTE:
             return _("Credit note {number}", number=body["number"])
         case OrderEventKind.REPORT_PAYMENT:
-            return _("Paid {amount}", amount=_format_amount(order, body["amount_minor"]))
+            return _("Payment of {amount} sent", amount=_format_amount(order, body["amount_minor"]))
         case OrderEventKind.CONFIRM_PAYMENT:
-            return _("{amount} have come", amount=_format_amount(order, body["amount_minor"]))
+            return _("Payment of {amount} received", amount=_format_amount(order, body["amount_minor"]))
         case OrderEventKind.REFUND:
-            return _("{amount} given back", amount=_format_amount(order, body["amount_minor"]))
+            return _("Refunded {amount}", amount=_format_amount(order, body["amount_minor"]))
         case OrderEventKind.DISPUTE:
-            return _("Is not content")
+            return _("Problem reported")
         case OrderEventKind.CLOSE_DISPUTE:
-            return _("Is content now")
+            return _("Problem resolved")
         case OrderEventKind.COMPLETE:
             return _("Completed")
         case OrderEventKind.COMMENT:
-            return _("Wrote")
-    return _("Said something that this node does not know yet")
+            return _("Message")
+    return _("Unknown event")
 
 
 def get_event_text(event: OrderEvent) -> str:
     """Return an event's free text, translating automatic rejection messages."""
     texts = (event.message.body.get(name) for name in ("text", "why"))
     translations = {
-        "Nothing of this can be had now.": _("Nothing of this can be had now."),
-        "Somebody else is thinking about it just now. Ask again in twenty minutes.": _(
-            "Somebody else is thinking about it just now. Ask again in twenty minutes."
+        "None of these items are currently available.": _("None of these items are currently available."),
+        "These items are reserved for another customer. Try again in 20 minutes.": _(
+            "These items are reserved for another customer. Try again in 20 minutes."
         ),
     }
     return "\n".join(translations.get(text, text) for text in texts if isinstance(text, str))
@@ -147,20 +147,20 @@ def describe_rejection(reason: RejectionReason | None) -> str:
     if reason is None:
         return ""
     labels = {
-        RejectionReason.WRONG_TURN: _("It came too late, or too early, and changed nothing."),
-        RejectionReason.WRONG_QUOTE: _("The offer had changed by then, so it changed nothing."),
-        RejectionReason.WRONG_SUM: _("The sum was another one, so it changed nothing."),
-        RejectionReason.TOO_MUCH: _("There was not so much left, so it changed nothing."),
+        RejectionReason.WRONG_TURN: _("Ignored: not possible in the order's status at the time."),
+        RejectionReason.WRONG_QUOTE: _("Ignored: the quote had changed."),
+        RejectionReason.WRONG_SUM: _("Ignored: the total did not match."),
+        RejectionReason.TOO_MUCH: _("Ignored: the quantity or amount was too high."),
     }
-    return labels.get(reason, _("It did not fit what was said before, and changed nothing."))
+    return labels.get(reason, _("Ignored: it conflicts with earlier events."))
 
 
 def describe_action_error(problem: str) -> str:
     """Return the user message for a rejection code, or "" if the error's own message applies."""
     labels = {
-        RejectionReason.WRONG_TURN.value: _("The order has moved on: look at how it stands now."),
-        RejectionReason.WRONG_QUOTE.value: _("There is a newer offer. Look at it first."),
-        RejectionReason.TOO_MUCH.value: _("There is not so much of this left in the order."),
+        RejectionReason.WRONG_TURN.value: _("This order has changed. Check its current status."),
+        RejectionReason.WRONG_QUOTE.value: _("There is a newer quote. Please review it first."),
+        RejectionReason.TOO_MUCH.value: _("That is more than remains in this order."),
     }
     return labels.get(problem, "")
 
@@ -169,17 +169,17 @@ def describe_pending_delivery(delivery: OutboxEntry, name: str) -> str:
     """Describe why a message is undelivered, and since when."""
     since = i18n.format_datetime(delivery.since_ms)
     if not delivery.attempts:
-        return _("On its way to {name} since {moment}.", name=name, moment=since)
+        return _("Sending to {name} since {moment}.", name=name, moment=since)
     summary = _(
-        "Waits for {name} since {moment}: {why}.",
+        "Not yet delivered to {name} (since {moment}): {why}.",
         name=name,
         moment=since,
         why=describe_delivery_error(delivery.last_error),
     )
     if delivery.relay_count:
         relay_note = ngettext(
-            "{number} other member keeps it sealed until then.",
-            "{number} other members keep it sealed until then.",
+            "{number} other member holds an encrypted copy until delivery.",
+            "{number} other members hold an encrypted copy until delivery.",
             delivery.relay_count,
         )
         return f"{summary} {relay_note}"
@@ -189,11 +189,11 @@ def describe_pending_delivery(delivery: OutboxEntry, name: str) -> str:
 def describe_delivery_error(reason: str) -> str:
     """Translate the reason why another node could not be reached."""
     labels = {
-        "its node cannot be called from outside": _("its node cannot be called from outside"),
-        "its node does not answer": _("its node does not answer"),
-        "its node cannot be reached": _("its node cannot be reached"),
-        "the other node has not said yet how letters to it are sealed": _(
-            "the other node has not said yet how letters to it are sealed"
+        "the recipient's node has no public address": _("their server does not accept incoming connections"),
+        "the recipient's node timed out": _("their server is not responding"),
+        "the recipient's node cannot be reached": _("their server is unreachable"),
+        "the recipient's node has not published an encryption key yet": _(
+            "their server has not published an encryption key yet"
         ),
     }
     return labels.get(reason, reason.rstrip("."))
@@ -209,27 +209,27 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
         labels = {
             OrderEventKind.PLACE_ORDER: _("You have a new order: {number}.", number=number)
             if number
-            else _("A new order waits for your word."),
-            OrderEventKind.CANCEL: _("{order}: the buyer has called something off.", order=order_label),
-            OrderEventKind.COMMENT: _("{order}: the buyer has written to you.", order=order_label),
-            OrderEventKind.RECEIVE: _("{order}: the goods have arrived.", order=order_label),
-            OrderEventKind.REQUEST_RETURN: _("{order}: the buyer wants to give something back.", order=order_label),
-            OrderEventKind.DISPUTE: _("{order}: the buyer is not content.", order=order_label),
-            OrderEventKind.CLOSE_DISPUTE: _("{order}: the buyer is content now.", order=order_label),
-            OrderEventKind.REPORT_PAYMENT: _("{order}: the buyer says that it has paid.", order=order_label),
+            else _("A new order is waiting for your confirmation."),
+            OrderEventKind.CANCEL: _("{order}: the customer cancelled items.", order=order_label),
+            OrderEventKind.COMMENT: _("{order}: the customer sent you a message.", order=order_label),
+            OrderEventKind.RECEIVE: _("{order}: the customer received the goods.", order=order_label),
+            OrderEventKind.REQUEST_RETURN: _("{order}: the customer requested a return.", order=order_label),
+            OrderEventKind.DISPUTE: _("{order}: the customer reported a problem.", order=order_label),
+            OrderEventKind.CLOSE_DISPUTE: _("{order}: the customer marked the problem as resolved.", order=order_label),
+            OrderEventKind.REPORT_PAYMENT: _("{order}: the customer reported a payment.", order=order_label),
         }
     else:
         order_label = _("your order {number}", number=number) if number else _("your order")
         labels = {
-            OrderEventKind.QUOTE: _("{name} has made an offer that needs your word.", name=name),
-            OrderEventKind.REJECT: _("{name} cannot take {order}.", name=name, order=order_label),
+            OrderEventKind.QUOTE: _("{name} sent a quote for you to review.", name=name),
+            OrderEventKind.REJECT: _("{name} could not accept {order}.", name=name, order=order_label),
             OrderEventKind.ACCEPT: _("{name} has accepted {order}.", name=name, order=order_label),
-            OrderEventKind.CANCEL: _("{name} has called off something of {order}.", name=name, order=order_label),
-            OrderEventKind.SHIPMENT: _("{name} has news of a parcel for {order}.", name=name, order=order_label),
-            OrderEventKind.RECEIVE_RETURN: _("{name} has taken back goods of {order}.", name=name, order=order_label),
-            OrderEventKind.REFUND: _("{name} has given money back for {order}.", name=name, order=order_label),
-            OrderEventKind.INVOICE: _("{name} has written an invoice for {order}.", name=name, order=order_label),
-            OrderEventKind.COMMENT: _("{name} has written to you about {order}.", name=name, order=order_label),
+            OrderEventKind.CANCEL: _("{name} cancelled items in {order}.", name=name, order=order_label),
+            OrderEventKind.SHIPMENT: _("{name} has a shipping update for {order}.", name=name, order=order_label),
+            OrderEventKind.RECEIVE_RETURN: _("{name} received your return for {order}.", name=name, order=order_label),
+            OrderEventKind.REFUND: _("{name} issued a refund for {order}.", name=name, order=order_label),
+            OrderEventKind.INVOICE: _("{name} issued an invoice for {order}.", name=name, order=order_label),
+            OrderEventKind.COMMENT: _("{name} sent you a message about {order}.", name=name, order=order_label),
         }
     return labels[OrderEventKind(kind)]
 
@@ -238,23 +238,23 @@ def describe_group_buy(group_buy: GroupBuy, supplier_name: str) -> str:
     """Describe a group buy's progress."""
     if group_buy.state is GroupBuyStatus.OPEN and group_buy.missing_pieces:
         return ngettext(
-            "{number} more piece is needed, or nothing is bought.",
-            "{number} more pieces are needed, or nothing is bought.",
+            "{number} more unit is needed to reach the minimum.",
+            "{number} more units are needed to reach the minimum.",
             group_buy.missing_pieces,
         )
     if group_buy.state is GroupBuyStatus.CANCELLED:
         labels = {
-            "missed": _("Too few have joined. Nothing was bought."),
-            "dearer": _("The goods were gone, or had become dearer. Nothing was bought."),
+            "missed": _("The minimum was not reached. Nothing was bought."),
+            "dearer": _("The goods sold out or the price went up. Nothing was bought."),
             "refused": _("{name} could not deliver.", name=supplier_name),
-            "silent": _("{name} did not answer in time. Nothing was bought.", name=supplier_name),
-            "gone": _("{name} or the organiser sells nothing any more.", name=supplier_name),
+            "silent": _("{name} did not respond in time. Nothing was bought.", name=supplier_name),
+            "gone": _("{name} or the organizer is no longer selling.", name=supplier_name),
         }
-        return labels.get(group_buy.why, _("The organiser has called it off."))
+        return labels.get(group_buy.why, _("Cancelled by the organizer."))
     return {
-        GroupBuyStatus.OPEN: _("Enough have joined: it is bought as soon as it closes."),
-        GroupBuyStatus.BUYING: _("Closed, and ordered from {name}.", name=supplier_name),
-        GroupBuyStatus.BOUGHT: _("Bought. The organiser says when the shares can be fetched."),
+        GroupBuyStatus.OPEN: _("Minimum reached. The order is placed when the group buy closes."),
+        GroupBuyStatus.BUYING: _("Closed and ordered from {name}.", name=supplier_name),
+        GroupBuyStatus.BOUGHT: _("Purchased. The organizer will tell you when your share is ready for pickup."),
     }[group_buy.state]
 
 
@@ -270,9 +270,9 @@ def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, int]]) -
 def _describe_shipment(order: OrderState, body: Mapping[str, Any]) -> str:
     number = body["parcel"]
     label = {
-        ShipmentStatus.READY: _("Parcel {number} is ready to be fetched", number=number),
-        ShipmentStatus.SHIPPED: _("Parcel {number} is on its way", number=number),
-        ShipmentStatus.DELIVERED: _("Parcel {number} was delivered", number=number),
+        ShipmentStatus.READY: _("Shipment {number} is ready for pickup", number=number),
+        ShipmentStatus.SHIPPED: _("Shipment {number} is on its way", number=number),
+        ShipmentStatus.DELIVERED: _("Shipment {number} was delivered", number=number),
     }[ShipmentStatus(body["state"])]
     return label + _format_partial_suffix(order, body)
 

@@ -151,7 +151,7 @@ def resolve_opt_in_code(tx: Transaction, context: NodeContext, code: str) -> str
     """Return the access token for a confirmation code. Raises NotFoundError."""
     access_token = get_access_token(tx, context, _verify_opt_in_code(context, code))
     if not access_token:
-        raise NotFoundError("This question is about no order (any more).")
+        raise NotFoundError("This confirmation link is invalid or has expired.")
     return access_token
 
 

@@ -94,9 +94,9 @@ def build_order_filter(
 ) -> OrderFilter:
     """Build an order filter from user input. Raises InvalidInputError."""
     if side not in set(OrderSide):
-        raise InvalidInputError("Orders are listed for 'seller' or 'buyer'.")
+        raise InvalidInputError("The side must be 'seller' or 'buyer'.")
     if show not in STATUS_FILTERS:
-        raise InvalidInputError(f"Orders are shown by one of: {', '.join(STATUS_FILTERS)}.")
+        raise InvalidInputError(f"Unknown status filter. Choose one of: {', '.join(STATUS_FILTERS)}.")
     needle, members = text.strip().casefold(), tx.orders.list_counterparties(side) if text.strip() else []
     matching_members = tuple(
         member_id for member_id in members if needle in catalog.get_member_name(member_id).casefold()
@@ -150,7 +150,7 @@ def buy_from_member(
         "coopnode coop roster",
     )
     if not roster.can_sell(seller):
-        raise NotFoundError("There is no such member that sells now.")
+        raise NotFoundError("This member does not exist or is not currently selling.")
     context.require_member()
     mailbox = MessageBox(tx, context)
     price_limit = (
@@ -191,7 +191,7 @@ def submit_order_event(
     order_row = find_order(tx, order, side)
     if step not in MANUAL_EVENTS:
         raise InvalidInputError(
-            f"'{step[:40]}' is nothing to say in an order. It can be: {', '.join(sorted(MANUAL_EVENTS))}."
+            f"Unknown order action '{step[:40]}'. Choose one of: {', '.join(sorted(MANUAL_EVENTS))}."
         )
     mailbox, own_side = MessageBox(tx, context), get_order_side(order_row.side)
     if (
@@ -200,7 +200,7 @@ def submit_order_event(
         and views.get_order_version(load_order(mailbox, order_row.thread_id)) != stands
     ):
         raise InvalidInputError(
-            "This order has changed since you looked at it. Nothing was done now: see how it stands."
+            "This order has changed since you viewed it. Nothing was done; review it and try again."
         )
     send_order_event(mailbox, order_row.thread_id, own_side, OrderEventKind(step), said or {})
     return _serialize_current_order(mailbox, order_row.thread_id, own_side), mailbox.post_commit
@@ -237,9 +237,9 @@ def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
     """Find an order by number or ID prefix. Raises NotFoundError, or InvalidInputError if ambiguous."""
     matches = [row for row in tx.orders.find_by_reference(text.strip()) if side in ("", row.side)]
     if not matches:
-        raise NotFoundError(f"There is no order '{truncate_input(text)}'.")
+        raise NotFoundError(f"Order '{truncate_input(text)}' does not exist.")
     if len({row.thread_id for row in matches}) > 1:
-        raise InvalidInputError(f"Several orders begin with '{text}': write more of it.")
+        raise InvalidInputError(f"Several orders start with '{text}'. Enter more characters.")
     return min(matches, key=lambda row: row.side != OrderSide.SELLER)
 
 
@@ -247,7 +247,7 @@ def load_order(mailbox: MessageBox, thread_id: bytes) -> OrderState:
     """Return an order's current state. Raises NotFoundError."""
     order = handlers.reduce_thread(mailbox.load_thread(thread_id))
     if order is None:
-        raise NotFoundError("The first letter of this order is missing. It comes back from the other side.")
+        raise NotFoundError("This order's first message is missing. It will be recovered from the other party.")
     return order
 
 
@@ -259,13 +259,13 @@ def send_order_event(
     order = load_order(mailbox, thread_id)
     if thread.has_gaps:
         raise InvalidInputError(
-            "Letters of this order are missing: this node was restored, and they are on their way back."
+            "This order's history is still being recovered after a restore from backup. Try again later."
         )
     if side is OrderSide.BUYER and kind is OrderEventKind.CANCEL:
         participation.check_can_withdraw(mailbox, order)
     if kind is OrderEventKind.REPORT_PAYMENT and order.is_centrally_billed:
         raise InvalidInputError(
-            "This order goes on the co-op's bill of the month: pay that bill, and nothing by itself."
+            "This order is settled through the co-op's monthly statement. Do not pay it separately."
         )
     if side is OrderSide.SELLER and kind in REQUIRES_SYNC:
         seller.require_synced(mailbox.context)
@@ -283,7 +283,7 @@ def send_order_event(
                 events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=sender[-1]
             )
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be said: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(f"Invalid order action: {error.detail}.", problem=error.reason.value) from error
     event = next(
         candidate
         for candidate in load_order(mailbox, thread_id).history
@@ -291,7 +291,8 @@ def send_order_event(
     )
     if event.reason is not None:
         raise InvalidInputError(
-            f"This cannot be said now: {_replace_line_numbers(order, event.detail)}.", problem=event.reason.value
+            f"This action is not possible now: {_replace_line_numbers(order, event.detail)}.",
+            problem=event.reason.value,
         )
 
 
@@ -306,7 +307,9 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
     try:
         transitions.get_next_status(side, kind, order.status)
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be said now: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            f"This action is not possible now: {error.detail}.", problem=error.reason.value
+        ) from error
     required, optional = events.EVENT_SCHEMAS[kind]
     _validate_fields(fields, required | optional)
 
@@ -316,12 +319,12 @@ def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.
     for name, value in fields.items():
         if name not in shapes:
             raise InvalidInputError(
-                f"This does not fit here: there is no field '{str(name)[:40]}'.", problem=RejectionReason.WRONG_SHAPE
+                f"Invalid input: unknown field '{str(name)[:40]}'.", problem=RejectionReason.WRONG_SHAPE
             )
         try:
             shapes[name](value, name)
         except ProtocolError as error:
-            raise InvalidInputError(f"This does not fit here: {error.detail}.", problem=error.reason.value) from error
+            raise InvalidInputError(f"Invalid input: {error.detail}.", problem=error.reason.value) from error
 
 
 def _get_default_fields(
@@ -356,7 +359,7 @@ def _get_default_amount(order: OrderState, kind: OrderEventKind) -> int:
     else:
         remaining_minor = max(order.reported_paid_minor - order.paid_minor, 0) or order.balance_due_minor
     if remaining_minor <= 0:
-        raise InvalidInputError("Nothing is open there. If there is an amount all the same, say how much.")
+        raise InvalidInputError("Nothing is outstanding. To record an amount anyway, enter it explicitly.")
     return remaining_minor
 
 

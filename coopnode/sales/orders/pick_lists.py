@@ -162,12 +162,12 @@ def save_reply(tx: Transaction, _: NodeContext, *, name: str, text: str) -> tupl
     """Save a reply template. It may contain {name}, {number} and {total}."""
     name, text = " ".join(name.split()), text.strip()
     if not name or len(name) > MAX_REPLY_NAME_CHARS:
-        raise InvalidInputError(f"Give the text a short name, of at most {MAX_REPLY_NAME_CHARS} letters.")
+        raise InvalidInputError(f"Enter a name of at most {MAX_REPLY_NAME_CHARS} characters.")
     if not text or len(text.encode()) > MAX_TEXT_BYTES:
-        raise InvalidInputError("Write a text, but not a book.")
+        raise InvalidInputError("The reply is empty or too long.")
     replies = tx.notifications.get_replies()
     if name not in replies and len(replies) >= MAX_SAVED_REPLIES:
-        raise InvalidInputError(f"You keep {MAX_SAVED_REPLIES} texts already: remove one first.")
+        raise InvalidInputError(f"You already have {MAX_SAVED_REPLIES} saved replies. Remove one first.")
     tx.notifications.save_reply(name, text)
     return {"name": name}, PostCommit()
 
@@ -176,7 +176,7 @@ def save_reply(tx: Transaction, _: NodeContext, *, name: str, text: str) -> tupl
 def remove_reply(tx: Transaction, _: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Delete a saved reply."""
     if not tx.notifications.delete_reply(name):
-        raise NotFoundError(f"You keep no text called '{truncate_input(name)}'.")
+        raise NotFoundError(f"There is no saved reply named '{truncate_input(name)}'.")
     return {"name": name}, PostCommit()
 
 

@@ -31,8 +31,8 @@ from coopnode.sales.orders.quotes import SOLD_OUT, AvailabilityLookup, QuoteDraf
 from coopnode.sales.shipping import pickup_routes
 
 QUOTE_TTL_MS = 24 * 3600 * 1000
-UNAVAILABLE_MESSAGE = "Nothing of this can be had now."
-RESERVED_MESSAGE = "Somebody else is thinking about it just now. Ask again in twenty minutes."
+UNAVAILABLE_MESSAGE = "None of these items are currently available."
+RESERVED_MESSAGE = "These items are reserved for another customer. Try again in 20 minutes."
 AUTOMATIC_MESSAGES = frozenset({UNAVAILABLE_MESSAGE, RESERVED_MESSAGE})
 """Automatic rejection messages. `get_event_text` translates them by exact match."""
 
@@ -66,7 +66,7 @@ def advance_seller_order(mailbox: MessageBox, thread_id: bytes, order: OrderStat
 
 def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> None:
     tx, context = mailbox.tx, mailbox.context
-    assert order.request is not None, "an order begins with a question"
+    assert order.request is not None, "an order always starts with a request"
     terms, now_ms = SellerTerms(tx, context, context.member_id), context.env.now_ms()
     if "stops" in order.request:
         draft = pickup_routes.quote_pickup_route(tx, context, order.request)
@@ -100,7 +100,7 @@ def _send_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> Non
     try:
         order_reducer.validate_event(order, OrderSide.SELLER, body)
     except ProtocolError as error:  # an invalid quote would be resent forever
-        body = {"step": events.OrderEventKind.REJECT.value, "why": f"This cannot be quoted: {error.detail}."}
+        body = {"step": events.OrderEventKind.REJECT.value, "why": f"Cannot create a quote: {error.detail}."}
     _send_event(mailbox, thread_id, order, body)
 
 
@@ -115,8 +115,8 @@ def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, q
         )
         if available is not None and available < requested.get(number, 0):
             raise InvalidInputError(
-                f"Of '{line.quoted['title']}' there are only {available} left. Accept fewer, or correct your "
-                "stock first.",
+                f"Only {available} of '{line.quoted['title']}' left in stock. Accept a lower quantity or update "
+                "your stock first.",
                 problem=RejectionReason.TOO_MUCH.value,
             )
 
@@ -125,15 +125,15 @@ def require_synced(context: NodeContext) -> None:
     """Raise NodeError if this node may be stale and could reuse stock or numbers."""
     if not context.publisher.is_up_to_date:
         raise NodeError(
-            "Other members must say first what they know of this node, or it could sell something twice. "
-            "If it runs, try again in a moment; else start it with `coopnode run`."
+            "This node must sync with other members first, to avoid selling the same stock twice. If it is "
+            "running, try again shortly; otherwise start it with `coopnode run`."
         )
 
 
 def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bool:
     """Return whether the goods are in stock and the quote is either unexpired or unchanged."""
     tx, context = mailbox.tx, mailbox.context
-    assert order.quote is not None, "only what was quoted can be ordered"
+    assert order.quote is not None, "an order can be placed only after a quote"
     terms = SellerTerms(tx, context, context.member_id)
     for line in order.lines:
         available = reservations.get_available_quantity(tx, context, terms, line.quoted["sku"], thread_id)
@@ -148,7 +148,7 @@ def _can_honor_quote(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
 def _price_order(
     mailbox: MessageBox, terms: SellerTerms, order: OrderState, get_available: AvailabilityLookup
 ) -> QuoteDraft:
-    assert order.request is not None, "an order begins with a question"
+    assert order.request is not None, "an order always starts with a request"
     draft = compute_quote(terms, order.request, get_available, _get_discount_buyer(terms, order))
     return tax_exemptions.apply_tax_exemption(
         mailbox.tx, terms, order.request, loading.get_buyer_vat_id(mailbox, order), draft

@@ -254,7 +254,7 @@ def _serialize_quote(order: OrderState, now_ms: int) -> Json | None:
     if order.quote is None:
         return None
     reserved_until_ms = order.quote.get("held_ms", 0)
-    assert order.quote_id is not None, "a quote is a letter"
+    assert order.quote_id is not None, "a quote always has a message ID"
     return {
         "id": order.quote_id.hex(),
         "until_ms": order.quote["until_ms"],
@@ -272,7 +272,7 @@ def _serialize_quote(order: OrderState, now_ms: int) -> Json | None:
 
 
 def _serialize_quote_total(order: OrderState, method_index: int) -> Json | None:
-    assert order.quote is not None, "asked for with a quote"
+    assert order.quote is not None, "called only for quoted orders"
     return serialize_money(compute_quote_total(order.quote, method_index).total_minor, order.currency)
 
 

@@ -20,7 +20,7 @@ def set_shipping_method(tx: Transaction, context: NodeContext, *, way: str, said
     """Create or replace a shipping method from its name and the other fields of its record."""
     way = " ".join(way.split())
     if not way:
-        raise InvalidInputError("Give this way of delivery a name, such as parcel or cargo bike.")
+        raise InvalidInputError("Enter a name for the shipping method, such as parcel or cargo bike.")
     post_commit = own_records.publish_records(
         tx, context, [(POLICY, shipping_terms.derive_shipping_key(way), {"kind": DELIVERY, "name": way, **said})]
     )
@@ -32,7 +32,7 @@ def remove_shipping_method(tx: Transaction, context: NodeContext, *, way: str) -
     """Remove a shipping method."""
     key = shipping_terms.derive_shipping_key(way)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
-        raise NotFoundError(f"You have no way of delivery called '{way}'.")
+        raise NotFoundError(f"Shipping method '{way}' does not exist.")
     post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
     return publication_status.get_publication_status(tx, context), post_commit
 

@@ -24,10 +24,12 @@ def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, said: 
     """Create or replace the terms of a pickup route. *said* holds the record's other fields."""
     name = " ".join(name.split())
     if not name:
-        raise InvalidInputError("Give this way of making tours a name, such as cargo bike or van.")
+        raise InvalidInputError("Enter a name for the pickup route, such as cargo bike or van.")
     profile = own_records.get_own_record(tx, context, PROFILE, PROFILE_KEY)
     if profile is None or "place" not in records.decode_record(PROFILE, PROFILE_KEY, profile):
-        raise InvalidInputError("Say first where you are: `coopnode profile set --place LAT,LON`. Tours begin there.")
+        raise InvalidInputError(
+            "Set your location first with `coopnode profile set --place LAT,LON`. Pickup routes start there."
+        )
     post_commit = own_records.publish_records(
         tx, context, [(POLICY, _make_key(name), {"kind": PICKUP_ROUTE_KIND, "name": name, **said})]
     )
@@ -38,7 +40,7 @@ def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, said: 
 def remove_pickup_route(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Stop offering a pickup route."""
     if own_records.get_own_record(tx, context, POLICY, _make_key(name)) is None:
-        raise NotFoundError(f"You make no tours called '{truncate_input(name)}'.")
+        raise NotFoundError(f"There is no pickup route named '{truncate_input(name)}'.")
     post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(name), None)])
     return publication_status.get_publication_status(tx, context), post_commit
 

@@ -54,11 +54,11 @@ def mark_commissions_paid(
     """Mark all commissions due from a seller as paid, or with *owed*, those due to a storefront."""
     counterparty, own_member_id = resolve_member(tx, context, member), context.member_id
     if counterparty == own_member_id:
-        raise InvalidInputError("You owe nothing to yourself.")
+        raise InvalidInputError("You cannot owe a commission to yourself.")
     seller, curator = (own_member_id, counterparty) if owed else (counterparty, own_member_id)
     order_count = tx.storefronts.mark_commissions_paid(seller, curator, MAX_TIME_MS)
     if not order_count:
-        raise NotFoundError("Nothing is due between the two of you.")
+        raise NotFoundError("No commission is due between you and this member.")
     return {
         "orders": order_count,
         "member_name": CatalogReader(tx, context).get_member_name(counterparty),

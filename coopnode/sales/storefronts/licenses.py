@@ -56,12 +56,12 @@ def grant_license(
     catalog = CatalogReader(tx, context)
     member_ids = sorted({resolve_member(tx, context, member) for member in members})
     if context.member_id in member_ids:
-        raise InvalidInputError("You need no licence for your own goods.")
+        raise InvalidInputError("You do not need a license for your own products.")
     license_name = " ".join(name.split()) or _generate_name(tx, context, catalog, member_ids)
     if not slugify(license_name):
-        raise InvalidInputError("Give the licence a name with letters or digits: you take it back by that.")
+        raise InvalidInputError("The license name must contain letters or digits.")
     if "until_ms" in said and said["until_ms"] < context.env.now_ms():
-        raise InvalidInputError("This licence would be over already: choose a later day.")
+        raise InvalidInputError("The license end date is in the past. Choose a later date.")
     value: dict[str, Any] = {"kind": LICENSE, "name": license_name, **said}
     if member_ids:
         value["members"] = member_ids
@@ -81,7 +81,7 @@ def revoke_license(tx: Transaction, context: NodeContext, *, name: str) -> tuple
     """Revoke a license. Commissions on existing quotes remain due."""
     key = _make_key(name)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
-        raise NotFoundError("You have given no licence of this name.")
+        raise NotFoundError("You have not granted a license with this name.")
     post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
     return publication_status.get_publication_status(tx, context), post_commit
 
@@ -125,11 +125,13 @@ def request_license(
     """Ask a member for a license for storefront *front*, which defaults to the first one."""
     seller = resolve_member(tx, context, member)
     if seller == context.member_id:
-        raise InvalidInputError("You need no licence for your own goods.")
+        raise InvalidInputError("You do not need a license for your own products.")
     storefronts = operations.list_own_storefronts(tx, context)[0]["storefronts"]
     key = front or next((storefront["key"] for storefront in storefronts), "")
     if not key:
-        raise InvalidInputError("Open a storefront first: the owner wants to see where its goods will stand.")
+        raise InvalidInputError(
+            "Create a storefront first, so that the seller can see where their products will appear."
+        )
     operations.require_own_storefront(tx, context, key)
     mailbox = MessageBox(tx, context)
     previous = next(
@@ -145,7 +147,7 @@ def request_license(
     try:
         mailbox.send(LICENSE, body, thread_id=thread_id, to=[messages.make_party_id(seller)])
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be asked: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(f"Cannot request the license: {error.detail}.", problem=error.reason.value) from error
     return {
         "member": seller.hex(),
         "member_name": CatalogReader(tx, context).get_member_name(seller),
@@ -165,9 +167,9 @@ def decline_license_request(tx: Transaction, context: NodeContext, *, member: st
         None,
     )
     if request is None or request.status != LicenseRequestStatus.OPEN:
-        raise NotFoundError("This member asks for no licence.")
+        raise NotFoundError("This member has no open license request.")
     if not why.strip():
-        raise InvalidInputError("Say why: the other member reads it.")
+        raise InvalidInputError("Enter a reason. It will be sent to the member.")
     mailbox = MessageBox(tx, context)
     mailbox.send(LICENSE, {"why": why.strip()}, thread_id=request.thread_id, to=[messages.make_party_id(curator)])
     return {"member": curator.hex()}, mailbox.post_commit
@@ -230,7 +232,7 @@ def _validate_message(message: DirectMessage, first: DirectMessage | None) -> No
     if len(message.recipients) != 1 or (
         first is not None and (first.parties != message.parties or first.kind != message.kind)
     ):
-        raise ProtocolError(RejectionReason.NOT_A_PARTY, "a licence is asked for by one member of another")
+        raise ProtocolError(RejectionReason.NOT_A_PARTY, "a license request must be from one member to one other")
     if message.starts_thread or (first is not None and first.author == message.author):
         commissions.check_license_request(message.body)
     else:

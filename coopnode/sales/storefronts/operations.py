@@ -39,7 +39,9 @@ def set_storefront(
     """
     slug = key.strip() or slugify(name)
     if not slug or slug != slugify(slug):
-        raise InvalidInputError("Give your storefront a name with letters or digits: its address is made from it.")
+        raise InvalidInputError(
+            "The storefront name must contain letters or digits, because its URL is derived from it."
+        )
     existing = own_records.get_own_record(tx, context, STOREFRONT, slug.encode())
     record: dict[str, Any] = {} if existing is None else records.decode_record(STOREFRONT, slug.encode(), existing)
     branding = {"colour": parse_color(colour) if colour else colour, "logo": logo}
@@ -84,14 +86,14 @@ def serialize_storefront(member_id: bytes, key: bytes, record: Mapping[str, Any]
 def require_own_storefront(tx: Transaction, context: NodeContext, key: str) -> None:
     """Raise NotFoundError if this member has no such storefront."""
     if not key or own_records.get_own_record(tx, context, STOREFRONT, key.encode(errors="replace")) is None:
-        raise NotFoundError("You have no such storefront.")
+        raise NotFoundError("Storefront not found.")
 
 
 def parse_color(text: str) -> int:
     """Parse a hex color such as #12654a. Raises InvalidInputError."""
     match = _HEX_COLOR.fullmatch(text.strip())
     if match is None:
-        raise InvalidInputError("Write the colour as # and six digits, such as #12654a.")
+        raise InvalidInputError("Enter the color as # followed by six hex digits, such as #12654a.")
     return int(match[1], 16)
 
 

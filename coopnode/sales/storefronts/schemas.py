@@ -11,12 +11,12 @@ from coopnode.common.schemas import ApiResponse, HexHash, MemberId, describe_fie
 class StorefrontSchema(ApiResponse, frozen=True, kw_only=True):
     """A storefront with its own name and branding."""
 
-    member: Annotated[MemberId, describe_field("Who keeps it.")]
-    key: Annotated[str, describe_field("The end of its address; orders name it in `via`.")]
+    member: Annotated[MemberId, describe_field("The member that runs the storefront.")]
+    key: Annotated[str, describe_field("URL slug; orders refer to it in `via`.")]
     name: str
     text: str = ""
-    colour: Annotated[str, describe_field("Red, green and blue in six hex digits; empty: none of its own.")] = ""
-    logo: Annotated[HexHash | None, describe_field("SHA-256 of its picture.")] = None
+    colour: Annotated[str, describe_field("Six-digit hex RGB color; empty for the default.")] = ""
+    logo: Annotated[HexHash | None, describe_field("SHA-256 hash of the logo image.")] = None
 
 
 class StorefrontListResponse(ApiResponse, frozen=True, kw_only=True):
@@ -29,8 +29,8 @@ class StorefrontItemSchema(ApiResponse, frozen=True, kw_only=True):
     """A storefront item with the seller's current price and stock."""
 
     listing: ListingSchema
-    packs: Annotated[int, describe_field("So many go into the basket at once.")]
-    words: Annotated[str, describe_field("What the storefront says of it.")]
+    packs: Annotated[int, describe_field("Quantity added to the cart at once.")]
+    words: Annotated[str, describe_field("The storefront's note on the item.")]
 
 
 class ListingRefSchema(ApiResponse, frozen=True, kw_only=True):
@@ -46,9 +46,12 @@ class StorefrontSectionSchema(ApiResponse, frozen=True, kw_only=True):
     key: str
     name: str
     text: str
-    together: Annotated[bool, describe_field("Whether they belong together and are bought at once.")]
+    together: Annotated[bool, describe_field("Whether the items are bought together as a bundle.")]
     goes: Annotated[
-        Literal["", "with", "instead"], describe_field("How it belongs to the article `of`; empty: it does not.")
+        Literal["", "with", "instead"],
+        describe_field(
+            "Relation to the listing `of`: accessories (with) or alternatives (instead). Empty if unrelated."
+        ),
     ]
     of: ListingRefSchema | None
     articles: tuple[StorefrontItemSchema, ...]

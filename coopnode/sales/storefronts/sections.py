@@ -63,12 +63,12 @@ def set_section(
     """
     operations.require_own_storefront(tx, context, front)
     if of and len(of) != 2:
-        raise InvalidInputError("Name an article by its member and its number.")
+        raise InvalidInputError("Specify a product by member and SKU.")
     if not slugify(name):
-        raise InvalidInputError("Give the section a name with letters or digits.")
+        raise InvalidInputError("The section name must contain letters or digits.")
     existing = _find_section(tx, context, front, section or name)
     if section and existing is None:
-        raise NotFoundError("There is no such section in this storefront.")
+        raise NotFoundError("This storefront has no such section.")
     record: dict[str, Any] = {} if existing is None else dict(existing.record)
     related = [resolve_member(tx, context, of[0]), of[1]] if of else of
     if related and related != record.get("of"):
@@ -112,13 +112,13 @@ def add_section_item(
     listing, name = _require_listing(tx, context, seller, sku), CatalogReader(tx, context).get_member_name(seller)
     if SellerTerms(tx, context, seller).get_commission_bp(context.member_id, sku, listing) is None:
         raise InvalidInputError(
-            f"{name} has not allowed you to show this. Ask for a licence first.", problem=UNLICENSED
+            f"{name} has not licensed this product to you. Request a license first.", problem=UNLICENSED
         )
     row = [seller, sku, packs, text.strip()]
     items = [row if item[:2] == row[:2] else item for item in existing.items]  # keep its position
     items += [] if row in items else [row]
     if len(items) > MAX_SECTION_ITEMS:
-        raise InvalidInputError(f"A section has room for {MAX_SECTION_ITEMS} articles: begin another one.")
+        raise InvalidInputError(f"A section can hold at most {MAX_SECTION_ITEMS} products. Create another section.")
     return _save_section(tx, context, front, StorefrontSection(existing.key, {**existing.record, "goods": items}))
 
 
@@ -135,7 +135,7 @@ def remove_section_item(
     )
     items = [item for item in existing.items if item[:2] != [seller, sku]]
     if len(items) == len(existing.items):
-        raise NotFoundError("This article does not stand in this section.")
+        raise NotFoundError("This product is not in this section.")
     record = {name: value for name, value in existing.record.items() if name != "goods"}
     return _save_section(
         tx, context, front, StorefrontSection(existing.key, record | ({"goods": items} if items else {}))
@@ -155,14 +155,16 @@ def require_section(tx: Transaction, context: NodeContext, storefront_key: str, 
     operations.require_own_storefront(tx, context, storefront_key)
     existing = _find_section(tx, context, storefront_key, section)
     if existing is None:
-        raise NotFoundError("There is no such section in this storefront.")
+        raise NotFoundError("This storefront has no such section.")
     return existing
 
 
 def _require_listing(tx: Transaction, context: NodeContext, seller: bytes, sku: str) -> Json:
     listing = SellerTerms(tx, context, seller).get_listing(sku)
     if listing is None:
-        raise NotFoundError(f"{CatalogReader(tx, context).get_member_name(seller)} sells no '{truncate_input(sku)}'.")
+        raise NotFoundError(
+            f"{CatalogReader(tx, context).get_member_name(seller)} has no product with SKU '{truncate_input(sku)}'."
+        )
     return listing
 
 

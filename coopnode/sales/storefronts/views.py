@@ -58,7 +58,7 @@ def get_storefront(tx: Transaction, context: NodeContext, member_id: bytes, key:
         else None
     )
     if record is None or not context.require_membership().roster.can_sell(member_id):
-        raise NotFoundError("There is no such shop here.")
+        raise NotFoundError("Shop not found.")
     return serialize_storefront(member_id, encoded_key, record)
 
 

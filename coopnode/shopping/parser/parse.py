@@ -88,9 +88,7 @@ def parse_list(text: str, max_items: int = MAX_LINES) -> list[ShoppingListLine]:
 
 
 def _too_long_error() -> InvalidInputError:
-    return InvalidInputError(
-        f"This list is too long: at most {MAX_LINES:,} lines and {MAX_BYTES:,} bytes are read at once."
-    )
+    return InvalidInputError(f"This list is too long. The limit is {MAX_LINES:,} lines and {MAX_BYTES:,} bytes.")
 
 
 def _parse_bracketed_factors(bracketed: str) -> Sequence[QuantityFactor]:

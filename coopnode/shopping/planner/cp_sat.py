@@ -40,9 +40,7 @@ def _import_cp_model() -> Any:
     try:
         from ortools.sat.python import cp_model
     except ImportError as error:
-        raise SolverUnavailableError(
-            "OR-Tools is not installed; `pip install 'coopnode[planner]'` brings it"
-        ) from error
+        raise SolverUnavailableError("OR-Tools is not installed; run `pip install 'coopnode[planner]'`") from error
     return cp_model
 
 

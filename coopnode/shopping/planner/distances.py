@@ -58,9 +58,9 @@ def estimate_travel_matrix(
 def build_osrm_table_path(points: Sequence[GeoPointE7], profile: str = "driving") -> str:
     """Return the path and query of an OSRM table request."""
     if not 1 <= len(points) <= MAX_PLACES:
-        raise TravelMatrixError(f"a table is for 1 to {MAX_PLACES} places, not {len(points)}")
+        raise TravelMatrixError(f"a travel matrix needs 1 to {MAX_PLACES} places, not {len(points)}")
     if not profile.isascii() or not profile.replace("-", "").replace("_", "").isalnum():
-        raise TravelMatrixError(f"'{profile}' is no profile of a route server, such as driving, cycling or walking")
+        raise TravelMatrixError(f"'{profile}' is not a valid routing profile, such as driving, cycling or walking")
     places = ";".join(f"{point.lon_e7 / 1e7:.6f},{point.lat_e7 / 1e7:.6f}" for point in points)
     return f"/table/v1/{profile}/{places}?annotations=distance,duration"
 
@@ -73,9 +73,9 @@ def parse_osrm_table(response: bytes | str, count: int) -> TravelMatrix:
     value = _parse_json_object(response)
     if value.get("code") != "Ok":
         message = value.get("message") or value.get("code") or "nothing"
-        raise TravelMatrixError(f"the route server refused: {str(message)[:200]}")
+        raise TravelMatrixError(f"the routing server returned an error: {str(message)[:200]}")
     if "distances" not in value:
-        raise TravelMatrixError("the route server gives no distances: it is too old")
+        raise TravelMatrixError("the routing server returned no distances; it is too old")
     return TravelMatrix(_parse_matrix(value, "distances", count), _parse_matrix(value, "durations", count))
 
 
@@ -83,9 +83,9 @@ def _parse_json_object(text: bytes | str) -> dict[str, Any]:
     try:
         value = json.loads(text)
     except (ValueError, RecursionError) as error:
-        raise TravelMatrixError("this is not JSON") from error
+        raise TravelMatrixError("the response is not valid JSON") from error
     if not isinstance(value, dict):
-        raise TravelMatrixError("this is JSON, but no table of ways")
+        raise TravelMatrixError("the response is not a JSON object")
     return value
 
 
@@ -103,5 +103,7 @@ def _parse_row(row: object, name: str, number: int, count: int) -> tuple[int, ..
         if distance is None:
             continue
         if type(distance) not in (int, float) or not 0 <= distance < UNREACHABLE:
-            raise TravelMatrixError(f"row {number} of '{name}' has '{str(distance)[:20]}' where a distance belongs")
+            raise TravelMatrixError(
+                f"row {number} of '{name}' contains '{str(distance)[:20]}', which is not a valid distance"
+            )
     return tuple(UNREACHABLE if distance is None else round(distance) for distance in row)

@@ -153,19 +153,19 @@ class PurchaserProblem:
         if any(
             len(rows) != size for rows in (self.travel.durations_s, *self.travel.distances_m, *self.travel.durations_s)
         ):
-            raise InvalidProblemError("the tables of metres and of seconds must be square and of one size")
+            raise InvalidProblemError("the distance and duration matrices must be square and of equal size")
         for name, place in (("start", self.travel.start), ("end", self.travel.end)):
             if place is not None and not 0 <= place < size:
-                raise InvalidProblemError(f"the {name} is place {place}, and there are {size}")
+                raise InvalidProblemError(f"the {name} is place {place}, but there are only {size} places")
         if any(
             value < 0 for rows in (self.travel.distances_m, self.travel.durations_s) for row in rows for value in row
         ):
-            raise InvalidProblemError("a way cannot be shorter than nothing")
+            raise InvalidProblemError("distances and durations must not be negative")
         if min(self.costs.per_km_minor, self.costs.per_hour_minor, self.costs.per_stop_minor) < 0:
-            raise InvalidProblemError("a way cannot cost less than nothing")
+            raise InvalidProblemError("travel costs must not be negative")
         for index, demand in enumerate(self.demands):
             if demand.amount < 1 or demand.penalty_minor < 0:
-                raise InvalidProblemError(f"need {index} wants nothing, or is worth less than nothing")
+                raise InvalidProblemError(f"demand {index} has an amount below 1 or a negative penalty")
         for index, offer in enumerate(self.offers):
             self._check_offer(f"offer {index}", offer)
         for index, shop in enumerate(self.shops):
@@ -173,28 +173,28 @@ class PurchaserProblem:
 
     def _check_offer(self, name: str, offer: SupplyOffer) -> None:
         if not (0 <= offer.demand < len(self.demands) and 0 <= offer.shop < len(self.shops)):
-            raise InvalidProblemError(f"{name} is for a need or of a shop that is not there")
+            raise InvalidProblemError(f"{name} refers to an unknown demand or shop")
         if (
             offer.pack_size < 1
             or offer.min_quantity < 1
             or (offer.stock_quantity or 0) < 0
             or offer.substitution_cost_minor < 0
         ):
-            raise InvalidProblemError(f"{name} has a quantity or a worth that is too small")
+            raise InvalidProblemError(f"{name} has a quantity or substitution cost that is too small")
         starts = [tier.min_quantity for tier in offer.price_tiers]
         if not starts or starts[0] != 1 or starts != sorted(set(starts)):
-            raise InvalidProblemError(f"{name}: its prices must begin at one pack and go on with more")
+            raise InvalidProblemError(f"{name}: price tiers must start at one pack and be strictly ascending")
         if min(tier.price_minor for tier in offer.price_tiers) < 0:
-            raise InvalidProblemError(f"{name} costs less than nothing")
+            raise InvalidProblemError(f"{name} has a negative price")
 
     def _check_shop(self, name: str, shop: PlannerShop) -> None:
         if shop.place is not None and not 0 <= shop.place < len(self.travel.distances_m):
-            raise InvalidProblemError(f"{name} is at a place that is not in the tables")
+            raise InvalidProblemError(f"{name} is at a place outside the travel matrix")
         if shop.service_time_s < 0:
-            raise InvalidProblemError(f"a stop at {name} takes less than no time")
+            raise InvalidProblemError(f"{name} has a negative service time")
         bounds = [bound for window in shop.windows_s or () for bound in window]
         if any(earlier >= later for earlier, later in pairwise(bounds)):
-            raise InvalidProblemError(f"the opening times of {name} are not in order")
+            raise InvalidProblemError(f"the time windows of {name} are not in order")
         for delivery in shop.deliveries:
             if min(delivery.fee_minor, delivery.minimum_minor, delivery.free_from_minor or 0) < 0:
-                raise InvalidProblemError(f"a delivery of {name} costs less than nothing")
+                raise InvalidProblemError(f"{name} has a negative delivery fee or threshold")

@@ -64,7 +64,7 @@ class PlannerClient:
         Raises InvalidProblemError for an inconsistent problem, and NodeError if the queue is full or the process fails.
         """
         if self._queued >= MAX_QUEUED:
-            raise NodeError("Too many trips are being planned. Come back in a moment.", status=503, problem="busy")
+            raise NodeError("Too many trips are being planned. Try again in a moment.", status=503, problem="busy")
         self._queued += 1
         try:
             async with self._lock:
@@ -98,9 +98,9 @@ class PlannerClient:
                 response = await _exchange(process, (problem, list(requests)))
             answered = True
         except TimeoutError:
-            raise NodeError("Planning took too long and was given up. Try a shorter list.", status=503) from None
+            raise NodeError("Planning timed out. Try a shorter list.", status=503) from None
         except (OSError, EOFError, asyncio.IncompleteReadError) as error:
-            raise NodeError("Planning has failed. Try again, or try a shorter list.", status=500) from error
+            raise NodeError("Planning failed. Try again, or try a shorter list.", status=500) from error
         finally:
             # Also on cancellation, or the next caller would receive this response.
             if not answered:

@@ -268,7 +268,7 @@ def run_byzantine(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     for name in names:
         if name not in BYZANTINE_KINDS:
             raise InvalidSimulationError(
-                f"There are no liars of kind '{name}'. There are: {', '.join(BYZANTINE_KINDS)}."
+                f"Unknown Byzantine node kind '{name}'. Choose from: {', '.join(BYZANTINE_KINDS)}."
             )
     count = int(params.nodes * params.share)
     # The first members are Byzantine; the topology is random, so they need not be drawn.

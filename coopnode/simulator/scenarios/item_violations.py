@@ -40,19 +40,21 @@ def check_forged_heads(harness: ViolationHarness) -> None:
         adversary = harness.connect_as_member(member)
         valid = harness.sign_head(member, harness.get_current_rev(), "of this kind")
         push_heads(harness, adversary, valid)
-        harness.expect(harness.all_have_head(valid), "A head that is right must reach all. (9.5)")
+        harness.expect(harness.all_have_head(valid), "A valid head must reach all nodes.")
         body = harness.sign_head(member, harness.get_current_rev(), "of another kind").signed.body
         data = signing.sign_object(domain, coop_id, body, member.seed).to_bytes()
         head = harness.cluster.coop.cache.decode_head(data)
         push_heads(harness, adversary, head)
-        harness.expect(not harness.any_has_head(head), "A signature made for something else must not count. (3.3)")
+        harness.expect(
+            not harness.any_has_head(head), "A signature made for another co-op or object type must be rejected."
+        )
         harness.disconnect(adversary)
     adversary = harness.connect_as_member()
     victim = harness.other_nodes[0].member
     head = harness.sign_head(victim, harness.get_current_rev(), "not mine", seed=harness.next_member().seed)
     push_heads(harness, adversary, head)
-    harness.expect(not harness.any_has_head(head), "A head that its member has not signed must not be taken in. (8.2)")
-    harness.expect_rejection(adversary, RejectionReason.FORGED, "Who sends a forged head must be sent away. (9.8)")
+    harness.expect(not harness.any_has_head(head), "A head not signed by its member must be rejected.")
+    harness.expect_rejection(adversary, RejectionReason.FORGED, "A peer that sends a forged head must be disconnected.")
 
 
 def check_older_head(harness: ViolationHarness) -> None:
@@ -64,14 +66,15 @@ def check_older_head(harness: ViolationHarness) -> None:
         harness.sign_head(member, harness.get_current_rev() - 1_000, "older"),
     )
     push_heads(harness, adversary, newer)
-    harness.expect(harness.all_have_head(newer), "A head that is right must reach all. (9.5)")
+    harness.expect(harness.all_have_head(newer), "A valid head must reach all nodes.")
     start_index = len(adversary.received)
     push_heads(harness, adversary, older)
     harness.expect(
-        harness.all_have_head(newer) and not harness.any_has_head(older), "An older head must not be taken in. (8.4)"
+        harness.all_have_head(newer) and not harness.any_has_head(older), "An older head must not be accepted."
     )
     harness.expect(
-        adversary.was_pushed(newer.signed.to_bytes(), start_index), "An author must be told its later word. (8.6)"
+        adversary.was_pushed(newer.signed.to_bytes(), start_index),
+        "An author that sends an older head must receive the newer one.",
     )
     harness.disconnect(adversary)
 
@@ -84,13 +87,12 @@ def check_future_head(harness: ViolationHarness) -> None:
     head = harness.sign_head(member, harness.get_current_rev(early_ms), "of tomorrow")
     push_heads(harness, adversary, head)
     harness.run_for(10)
-    harness.expect(not harness.any_has_head(head), "A head of the future must be kept back. (8.5)")
+    harness.expect(not harness.any_has_head(head), "A future-dated head must be deferred.")
     harness.expect(
-        all(not node.ingest.deferred_count for node in harness.other_nodes),
-        "A head of the future must not go on. (8.5)",
+        all(not node.ingest.deferred_count for node in harness.other_nodes), "A future-dated head must not be relayed."
     )
     harness.run_for(60)
-    harness.expect(harness.all_have_head(head), "A head of the future must be taken in when its time has come. (8.5)")
+    harness.expect(harness.all_have_head(head), "A future-dated head must be accepted once its time has come.")
     harness.disconnect(adversary)
 
 
@@ -104,10 +106,10 @@ def check_deferred_limit(harness: ViolationHarness) -> None:
         ]
         push_heads(harness, adversary, *batch)
     harness.expect(
-        harness.target.ingest.deferred_count <= MAX_DEFERRED_ITEMS, "What waits for its author must be bounded. (5.4)"
+        harness.target.ingest.deferred_count <= MAX_DEFERRED_ITEMS, "The number of deferred items must be bounded."
     )
     harness.expect(
-        not adversary.is_disconnected, "A head whose author is not known yet is no fault of its bringer. (5.4)"
+        not adversary.is_disconnected, "A peer must not be disconnected for a head whose author is not known yet."
     )
     harness.disconnect(adversary)
 
@@ -126,19 +128,21 @@ def check_equivocation(harness: ViolationHarness) -> None:
     for node in (harness.target, *harness.other_nodes):
         stored = [harness.get_slot_item(node, ItemKind.HEAD, entry) for entry in (slot, get_evidence_slot(slot))]
         expected = [entry.signed.to_bytes() for entry in conflicting[:2]]
-        harness.expect(stored == expected, "Of contradicting heads the two with the lowest ids must be kept. (8.4)")
+        harness.expect(stored == expected, "Of conflicting heads, the two with the lowest IDs must be kept.")
         pairs = [set(pair) for pair in node.tables.gossip_items.list_evidence()]
         harness.expect(
-            any(set(expected) >= pair or pair & set(expected) for pair in pairs), "The proof must be kept. (8.4)"
+            any(set(expected) >= pair or pair & set(expected) for pair in pairs),
+            "Evidence of equivocation must be kept.",
         )
     later = harness.sign_head(member, harness.get_current_rev(), "later")
     push_heads(harness, adversary, later)
     for node in (harness.target, *harness.other_nodes):
-        harness.expect(harness.has_head(node, later), "A later head must end a contradiction. (8.4)")
+        harness.expect(harness.has_head(node, later), "A later head must resolve an equivocation.")
         remaining = harness.get_slot_item(node, ItemKind.HEAD, get_evidence_slot(slot))
-        harness.expect(remaining is None, "The second word must go when a later one has come. (8.4)")
+        harness.expect(remaining is None, "The second conflicting head must be removed after a later head arrives.")
         harness.expect(
-            bool(node.tables.gossip_items.list_evidence()), "The proof must stay when a later word has come. (8.4)"
+            bool(node.tables.gossip_items.list_evidence()),
+            "Evidence of equivocation must be kept after a later head arrives.",
         )
     harness.disconnect(adversary)
 
@@ -155,10 +159,10 @@ def check_third_conflicting_head(harness: ViolationHarness) -> None:
     before = harness.cluster.recorder.messages_by_number[PushMessage.number]
     push_heads(harness, adversary, conflicting[2])
     push_heads(harness, adversary, conflicting[2])
-    harness.expect(not harness.any_has_head(conflicting[2]), "A third contradicting head must not be taken in. (8.4)")
+    harness.expect(not harness.any_has_head(conflicting[2]), "A third conflicting head must not be accepted.")
     put_count = harness.cluster.recorder.messages_by_number[PushMessage.number] - before
     # Two pushes from the adversary, and two replies with the current head.
-    harness.expect(put_count <= 4, "A third contradicting head must not go on. (8.4)")
+    harness.expect(put_count <= 4, "A third conflicting head must not be relayed.")
     harness.disconnect(adversary)
 
 
@@ -192,15 +196,16 @@ def check_statements(harness: ViolationHarness) -> None:
         adversary.send_messages(PushMessage([], [statement.signed.to_bytes()], []))
         harness.run_for(3)
     stored = [harness.get_slot_item(node, ItemKind.STATEMENT, second.slot) for node in nodes]
-    harness.expect(forged.signed.to_bytes() not in stored, "A statement that nobody has signed must not count. (5)")
-    harness.expect(first.signed.to_bytes() not in stored, "An older statement must not replace a newer one. (5.3)")
-    harness.expect(stored == [second.signed.to_bytes()] * len(nodes), "A statement must reach all. (9.5)")
+    harness.expect(forged.signed.to_bytes() not in stored, "A forged statement must be rejected.")
+    harness.expect(first.signed.to_bytes() not in stored, "An older statement must not replace a newer one.")
+    harness.expect(stored == [second.signed.to_bytes()] * len(nodes), "A valid statement must reach all nodes.")
     adversary.send_messages(PushMessage([], [conflicting.signed.to_bytes()], []))
     harness.run_for(3)
     pair = {second.signed.to_bytes(), conflicting.signed.to_bytes()}
     for node in nodes:
         harness.expect(
-            pair in map(set, node.tables.gossip_items.list_evidence()), "Contradicting statements must be kept. (5.3)"
+            pair in map(set, node.tables.gossip_items.list_evidence()),
+            "Conflicting statements must be kept as evidence.",
         )
     harness.disconnect(adversary)
 
@@ -249,9 +254,9 @@ def check_unauthorized_rotation(harness: ViolationHarness) -> None:
     member = harness.next_member()
     adversary = harness.connect_as_member(member)
     for message, case in (
-        ("A key without the right to it must not change an identity. (4.2)", {"by": thief}),
-        ("An identity statement must be signed by the key that it names. (4.1)", {"signer": thief}),
-        ("A change of key must begin a later epoch. (4.4)", {"epoch": 1}),
+        ("An unauthorized key must not change an identity.", {"by": thief}),
+        ("An identity statement must be signed by the key that it names.", {"signer": thief}),
+        ("A key rotation must start a later epoch.", {"epoch": 1}),
     ):
         data, _ = sign_key_rotation(harness, member, message, **case)
         push_identities(harness, adversary, data)
@@ -267,16 +272,16 @@ def check_key_rotation(harness: ViolationHarness) -> None:
     data, seed = sign_key_rotation(harness, member, "a true change")
     push_identities(harness, adversary, data)
     for node in (harness.target, *harness.other_nodes):
-        harness.expect(len(harness.get_identity(node, member).log) == 2, "A change of key must reach all. (4.3)")
+        harness.expect(len(harness.get_identity(node, member).log) == 2, "A key rotation must reach all nodes.")
     old = harness.sign_head(member, harness.get_current_rev(), "of the old epoch")
     push_heads(harness, adversary, old)
-    harness.expect(harness.all_have_head(old), "What the old key says of its own epoch must count. (4.4)")
+    harness.expect(harness.all_have_head(old), "The old key must remain valid for its own epoch.")
     invalid = harness.sign_head(member, harness.get_current_rev(), "by the old key", epoch=2)
     push_heads(harness, adversary, invalid)
-    harness.expect(not harness.any_has_head(invalid), "The old key must not speak for the new epoch. (4.4)")
+    harness.expect(not harness.any_has_head(invalid), "The old key must not be valid for the new epoch.")
     valid = harness.sign_head(member, harness.get_current_rev(), "by the new key", seed=seed, epoch=2)
     push_heads(harness, adversary, valid)
-    harness.expect(harness.all_have_head(valid), "The new key must speak for the new epoch. (4.4)")
+    harness.expect(harness.all_have_head(valid), "The new key must be valid for the new epoch.")
     harness.disconnect(adversary)
 
 
@@ -292,15 +297,16 @@ def check_identity_fork(harness: ViolationHarness) -> None:
     push_identities(harness, adversary, second_branch)
     for node in (harness.target, *harness.other_nodes):
         harness.expect(
-            harness.get_identity(node, member).is_frozen, "Two changes of equal rank must freeze an identity. (4.3)"
+            harness.get_identity(node, member).is_frozen, "Two rotations of equal priority must freeze an identity."
         )
-    harness.expect(not harness.any_has_head(before), "What falls with a fork must be dropped. (4.3)")
+    harness.expect(not harness.any_has_head(before), "Items invalidated by a fork must be dropped.")
     after = harness.sign_head(member, harness.get_current_rev(), "after the fork", seed=seed, epoch=2)
     push_heads(harness, adversary, after)
     old = harness.sign_head(member, harness.get_current_rev(), "by the old key of the new epoch", epoch=2)
     push_heads(harness, adversary, old)
     harness.expect(
-        not harness.any_has_head(after) and not harness.any_has_head(old), "A frozen identity must not speak. (4.3)"
+        not harness.any_has_head(after) and not harness.any_has_head(old),
+        "New items of a frozen identity must be rejected.",
     )
     harness.disconnect(adversary)
 

@@ -54,7 +54,7 @@ def check_wrong_key(harness: ViolationHarness) -> None:
         member, harness.build_local_peer(member, seed=harness.cluster.coop.derive_bytes("thief"))
     )
     harness.expect_rejection(
-        adversary, RejectionReason.BAD_SIGNATURE, "A guest without the member's key must be refused. (9.2)"
+        adversary, RejectionReason.BAD_SIGNATURE, "A peer without the member's key must be rejected."
     )
 
 
@@ -64,7 +64,9 @@ def check_wrong_coop(harness: ViolationHarness) -> None:
     adversary = harness.connect(
         member, harness.build_local_peer(member, coop_id=harness.cluster.coop.derive_bytes("another co-op"))
     )
-    harness.expect_rejection(adversary, RejectionReason.WRONG_COOP, "A node of another co-op must be told so. (9.2)")
+    harness.expect_rejection(
+        adversary, RejectionReason.WRONG_COOP, "A node of another co-op must be rejected with that reason."
+    )
 
 
 def build_hello(harness: ViolationHarness, **overrides: object) -> HelloMessage:
@@ -88,7 +90,7 @@ def check_wrong_version(harness: ViolationHarness) -> None:
     adversary.send_messages(build_hello(harness, version=2))
     harness.run_for(1)
     harness.expect_rejection(
-        adversary, RejectionReason.WRONG_VERSION, "A session of another version must be refused. (9.2)"
+        adversary, RejectionReason.WRONG_VERSION, "A session with an unknown version must be rejected."
     )
 
 
@@ -100,9 +102,7 @@ def check_self_dial(harness: ViolationHarness) -> None:
     adversary = harness.connect(harness.next_member(), None)
     adversary.send_messages(build_hello(harness, instance=target_hello.instance))
     harness.run_for(1)
-    harness.expect_rejection(
-        adversary, RejectionReason.SAME_NODE, "A node must notice that it has called itself. (9.2)"
-    )
+    harness.expect_rejection(adversary, RejectionReason.SAME_NODE, "A node must detect that it has dialed itself.")
 
 
 def check_handshake_replay(harness: ViolationHarness) -> None:
@@ -115,9 +115,7 @@ def check_handshake_replay(harness: ViolationHarness) -> None:
     harness.run_for(1)
     adversary.send_raw(proof)
     harness.run_for(1)
-    harness.expect_rejection(
-        adversary, RejectionReason.BAD_SIGNATURE, "A handshake that was recorded must not open another session. (9.2)"
-    )
+    harness.expect_rejection(adversary, RejectionReason.BAD_SIGNATURE, "A replayed handshake must not open a session.")
 
 
 def check_proof_reflection(harness: ViolationHarness) -> None:
@@ -133,7 +131,7 @@ def check_proof_reflection(harness: ViolationHarness) -> None:
     adversary.send_messages(*adversary.get_received(AuthMessage))
     harness.run_for(1)
     harness.expect_rejection(
-        adversary, RejectionReason.BAD_SIGNATURE, "A proof that is sent back to its sender must be refused. (9.2)"
+        adversary, RejectionReason.BAD_SIGNATURE, "A proof reflected to its sender must be rejected."
     )
 
 
@@ -142,7 +140,7 @@ def check_handshake_timeout(harness: ViolationHarness) -> None:
     adversary = harness.connect(harness.next_member(), None)
     harness.run_for(HANDSHAKE_TIMEOUT_MS / 1_000 + 1)
     harness.expect_rejection(
-        adversary, RejectionReason.TIMED_OUT, "Who says nothing in a handshake must be sent away. (9.2)"
+        adversary, RejectionReason.TIMED_OUT, "A peer that stays silent during the handshake must be disconnected."
     )
 
 
@@ -156,10 +154,8 @@ def check_message_before_handshake(harness: ViolationHarness) -> None:
     adversary = harness.connect(member, None)
     adversary.send_messages(PushMessage([head.signed.to_bytes()], [], []))
     harness.run_for(1)
-    harness.expect(not harness.any_has_head(head), "What is said before the handshake must not be taken in. (9.3)")
-    harness.expect_rejection(
-        adversary, RejectionReason.OUT_OF_TURN, "What is said out of turn must end the session. (9.3)"
-    )
+    harness.expect(not harness.any_has_head(head), "Items sent before the handshake must not be accepted.")
+    harness.expect_rejection(adversary, RejectionReason.OUT_OF_TURN, "An out-of-order message must close the session.")
 
 
 def check_unsolicited_response(harness: ViolationHarness) -> None:
@@ -167,19 +163,16 @@ def check_unsolicited_response(harness: ViolationHarness) -> None:
     adversary = harness.connect_as_member()
     adversary.send_messages(ChangesResponse(4_000_000_000, bytes(8), 0, True, False, [], [], []))
     harness.run_for(1)
-    harness.expect(
-        adversary.close_reason == RejectionReason.UNASKED,
-        "An answer that nobody has asked for must end the session. (9.3)",
-    )
+    harness.expect(adversary.close_reason == RejectionReason.UNASKED, "An unsolicited response must close the session.")
     harness.disconnect(adversary)
     adversary = harness.connect_as_member()
     requests = adversary.get_received(ChangesRequest)
-    harness.expect(bool(requests), "A node that is new here must be heard out. (9.6)")
+    harness.expect(bool(requests), "A node must catch up with a newly connected peer.")
     for message in requests[:1]:
         adversary.send_messages(ItemsResponse(message.request, [], [], []))
     harness.run_for(1)
     harness.expect(
-        adversary.close_reason == RejectionReason.UNASKED, "An answer of the wrong kind must end the session. (9.3)"
+        adversary.close_reason == RejectionReason.UNASKED, "A response of the wrong type must close the session."
     )
     harness.disconnect(adversary)
 
@@ -194,15 +187,15 @@ def check_unanswered_requests(harness: ViolationHarness) -> None:
         harness.run_for(0.1)
     harness.run_for(1)
     first = adversary.get_requests()
-    harness.expect(len(first) <= MAX_REQUESTS_IN_FLIGHT, "More questions were put at once than allowed. (9.3)")
+    harness.expect(len(first) <= MAX_REQUESTS_IN_FLIGHT, "The number of requests in flight must not exceed the limit.")
     harness.run_for(REQUEST_TIMEOUT_MS / 1_000 + 1)
     later = adversary.get_requests()
-    harness.expect(len(later) > len(first), "A question that gets no answer must be given up. (9.3)")
+    harness.expect(len(later) > len(first), "An unanswered request must time out.")
     for message in first:
         if isinstance(message, ChangesRequest):
             adversary.send_messages(ChangesResponse(message.request, bytes(8), 0, True, False, [], [], []))
     harness.run_for(1)
-    harness.expect(not adversary.is_disconnected, "An answer that comes late must be passed over, no more. (9.3)")
+    harness.expect(not adversary.is_disconnected, "A late response must be ignored without closing the session.")
     harness.disconnect(adversary)
 
 
@@ -215,14 +208,12 @@ def check_silent_peer(harness: ViolationHarness) -> None:
     adversary.is_muted = True
     suspected = harness.cluster.recorder.suspected
     harness.run_for((PING_INTERVAL_MS + SUSPECT_AFTER_MS) / 1_000 + 2)
+    harness.expect(bool(adversary.get_received(PingMessage)), "A silent peer must be pinged.")
     harness.expect(
-        bool(adversary.get_received(PingMessage)), "A link on which nothing is heard must be asked for an echo. (9.5)"
+        harness.cluster.recorder.suspected > suspected, "A peer that does not answer pings must be suspected."
     )
-    harness.expect(harness.cluster.recorder.suspected > suspected, "A peer that gives no echo must be suspected. (9.5)")
     harness.run_for(SESSION_TIMEOUT_MS / 1_000)
-    harness.expect_rejection(
-        adversary, RejectionReason.TIMED_OUT, "A link on which nothing is heard must be closed. (9.3)"
-    )
+    harness.expect_rejection(adversary, RejectionReason.TIMED_OUT, "A silent connection must be closed.")
 
 
 def check_ping_pong(harness: ViolationHarness) -> None:
@@ -231,8 +222,8 @@ def check_ping_pong(harness: ViolationHarness) -> None:
     for number in range(20):
         adversary.send_messages(PingMessage(number))
         harness.run_for(1)
-    harness.expect(len(adversary.get_received(PongMessage)) == 20, "Each ping must have its echo. (9.3)")
-    harness.expect(len(adversary.get_received(PingMessage)) <= 1, "A link that is heard must not be pinged. (9.5)")
+    harness.expect(len(adversary.get_received(PongMessage)) == 20, "Every ping must be answered with a pong.")
+    harness.expect(len(adversary.get_received(PingMessage)) <= 1, "An active peer must not be pinged.")
     harness.disconnect(adversary)
 
 
@@ -243,7 +234,7 @@ def check_idle_ping_rate(harness: ViolationHarness) -> None:
     before = len(adversary.get_received(PingMessage))
     harness.run_for(60)
     harness.expect(
-        0 < len(adversary.get_received(PingMessage)) - before <= 6, "A link without news must be pinged seldom. (9.5)"
+        0 < len(adversary.get_received(PingMessage)) - before <= 6, "An idle connection must be pinged only rarely."
     )
     harness.disconnect(adversary)
 
@@ -270,22 +261,23 @@ def check_lazy_push(harness: ViolationHarness) -> None:
         message.ids for _, message in adversary.received[start_index:] if isinstance(message, HaveMessage)
     )
     short_id = head.head_id[:SHORT_ID_BYTES]
-    harness.expect(head.signed.to_bytes() not in puts, "After Prune others' words must not come whole. (9.5)")
-    harness.expect(short_id in announced_ids, "After Prune others' words must come by name, and soon. (9.5)")
+    harness.expect(head.signed.to_bytes() not in puts, "After Prune, other members' items must not be pushed.")
+    harness.expect(short_id in announced_ids, "After Prune, other members' items must be announced promptly.")
     own_head = harness.target.publish(b"my own word")
     harness.run_for(1)
-    harness.expect(adversary.was_pushed(own_head, start_index), "Own words must come whole on every link. (9.5)")
+    harness.expect(
+        adversary.was_pushed(own_head, start_index), "A node's own items must be pushed on every connection."
+    )
     later = publisher.publish(b"the later word")
     harness.run_for(3)
     adversary.send_messages(GraftMessage(short_id))
     harness.run_for(1)
     harness.expect(
-        adversary.was_pushed(later, start_index),
-        "Who asks for a word must get it, or the later one of its stream. (9.5)",
+        adversary.was_pushed(later, start_index), "A grafted item, or its newer replacement, must be delivered."
     )
     after_graft = publisher.publish(b"after the graft")
     harness.run_for(2)
-    harness.expect(adversary.was_pushed(after_graft, start_index), "After Graft all that is new must come whole. (9.5)")
+    harness.expect(adversary.was_pushed(after_graft, start_index), "After Graft, all new items must be pushed.")
     harness.disconnect(adversary)
 
 
@@ -301,7 +293,7 @@ def check_eager_promotion(harness: ViolationHarness) -> None:
     data = harness.other_nodes[0].publish(b"told whole again")
     harness.run_for(2)
     harness.expect(
-        adversary.was_pushed(data, start_index), "Who has brought something new must be told whole words again. (9.5)"
+        adversary.was_pushed(data, start_index), "A peer that delivered a new item must receive pushes again."
     )
     harness.disconnect(adversary)
 
@@ -315,7 +307,8 @@ def check_tree_repair(harness: ViolationHarness) -> None:
     harness.run_for((PING_INTERVAL_MS + SUSPECT_AFTER_MS) / 1_000 + 2)
     repair_us = _measure_graft_delay_us(harness, announcer)
     harness.expect(
-        repair_us < normal_us - 100_000, "When a branch falls silent, what is named must be asked for at once. (9.5)"
+        repair_us < normal_us - 100_000,
+        "When an eager peer goes silent, announced items must be requested immediately.",
     )
     harness.disconnect(silent)
     harness.disconnect(announcer)
@@ -342,9 +335,9 @@ def check_graft_retries(harness: ViolationHarness) -> None:
     adversary.send_messages(HaveMessage(harness.cluster.random.randbytes(SHORT_ID_BYTES)))
     harness.run_for(60)
     grafts = len(adversary.get_received(GraftMessage))
-    harness.expect(grafts > 0, "What was named and does not come must be asked for. (9.5)")
-    harness.expect(grafts != 1, "What was asked for and does not come must be asked for again. (9.5)")
-    harness.expect(grafts <= MAX_GRAFTS, "What never comes must not be asked for without end. (9.5)")
+    harness.expect(grafts > 0, "An announced item that does not arrive must be requested.")
+    harness.expect(grafts != 1, "A requested item that does not arrive must be requested again.")
+    harness.expect(grafts <= MAX_GRAFTS, "An item that never arrives must not be requested indefinitely.")
     harness.disconnect(adversary)
 
 
@@ -366,14 +359,14 @@ def check_request_responses(harness: ViolationHarness) -> None:
         count = sum(len(message.heads) + len(message.statements) + len(message.identities) for message in responses)
         harness.expect(
             len(responses) == 1 and count == expected,
-            "Since must bring what came after the cursor, of this life. (9.6)",
+            "Since must return the items after the cursor of the current store generation.",
         )
     wanted = tx.gossip_items.list_by_kind(ItemKind.HEAD)[0]
     adversary.send_messages(ItemsRequest(9, [wanted.item_id, bytes(32)]), BlocksRequest(10, 0))
     harness.run_for(1)
     harness.expect(
         [message.heads for message in adversary.get_received(ItemsResponse)] == [[wanted.data]],
-        "Items asked for by id must come. (9.6)",
+        "Items requested by ID must be returned.",
     )
     harness.disconnect(adversary)
 
@@ -389,7 +382,7 @@ def check_status_has_own_head(harness: ViolationHarness) -> None:
     adversary = harness.connect_as_member(member)
     reported_heads = [message.your_heads for message in adversary.get_received(StatusMessage)]
     harness.expect(
-        reported_heads == [[head.signed.to_bytes()]], "A member that comes back must be told its own last word. (9.3)"
+        reported_heads == [[head.signed.to_bytes()]], "A reconnecting member must receive its own latest head."
     )
     harness.disconnect(adversary)
 
@@ -399,15 +392,11 @@ def check_malformed_messages(harness: ViolationHarness) -> None:
     adversary = harness.connect_as_member()
     adversary.send_raw(b"\x92" + bytes([HaveMessage.number]) + b"\xc4\x07" + bytes(7))
     harness.run_for(1)
-    harness.expect_rejection(
-        adversary, RejectionReason.WRONG_SHAPE, "A message that is not as the table says must end the session. (9.3)"
-    )
+    harness.expect_rejection(adversary, RejectionReason.WRONG_SHAPE, "A malformed message must close the session.")
     adversary = harness.connect_as_member()
     adversary.send_raw(bytes(MAX_MESSAGE_BYTES + 1))
     harness.run_for(5)
-    harness.expect_rejection(
-        adversary, RejectionReason.TOO_LARGE, "A message that is too large must end the session. (9.3)"
-    )
+    harness.expect_rejection(adversary, RejectionReason.TOO_LARGE, "An oversized message must close the session.")
 
 
 def check_changes_pagination(harness: ViolationHarness) -> None:
@@ -440,7 +429,7 @@ def check_changes_pagination(harness: ViolationHarness) -> None:
     stored_count = harness.target.tables.gossip_items.count()
     harness.expect(
         stored_count > MAX_ITEMS and len(received) == len(set(received)) == stored_count,
-        "All news must come, each item once. (9.6)",
+        "Pagination must deliver every item exactly once.",
     )
     harness.disconnect(adversary)
 
@@ -466,13 +455,12 @@ def check_unrequested_items(harness: ViolationHarness) -> None:
     adversary = harness.connect(member, harness.build_local_peer(member), on_message=respond)
     harness.run_for(3)
     harness.expect(
-        bool(adversary.get_received(ReconcileRequest)), "Who holds much and has no cursor must compare. (9.6)"
+        bool(adversary.get_received(ReconcileRequest)),
+        "A node with many items and no cursor must use set reconciliation.",
     )
-    harness.expect(bool(adversary.get_received(ItemsRequest)), "What only the peer holds must be asked for. (9.6)")
-    harness.expect_rejection(
-        adversary, RejectionReason.UNASKED, "Items that were not asked for must end the session. (9.6)"
-    )
-    harness.expect(not harness.any_has_head(other), "Items that were not asked for must not be taken in. (9.6)")
+    harness.expect(bool(adversary.get_received(ItemsRequest)), "Items that only the peer has must be requested.")
+    harness.expect_rejection(adversary, RejectionReason.UNASKED, "Unrequested items must close the session.")
+    harness.expect(not harness.any_has_head(other), "Unrequested items must not be accepted.")
 
 
 def check_reconcile_sends_missing(harness: ViolationHarness) -> None:
@@ -488,7 +476,7 @@ def check_reconcile_sends_missing(harness: ViolationHarness) -> None:
     member = harness.next_member()
     adversary = harness.connect(member, harness.build_local_peer(member), on_message=respond)
     harness.run_for(3)
-    harness.expect(adversary.was_pushed(stored.data), "What only the asker holds must go to the peer. (9.6)")
+    harness.expect(adversary.was_pushed(stored.data), "Items that only the initiator has must be sent to the peer.")
     harness.disconnect(adversary)
 
 

@@ -191,7 +191,7 @@ def run_soak(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
         if not cluster.run_until(
             lambda: all(node.is_up for node in cluster.nodes) and cluster.count_frontiers() == 1, MAX_CONVERGENCE_S
         ):
-            violations.append(f"In week {week} the nodes held different things a minute after the last word.")
+            violations.append(f"In week {week}, the nodes had not converged a minute after the last item.")
         worst_s = max(worst_s, (cluster.scheduler.now_us - quiet_us) / SECOND)
         max_items = max(max_items, *(len(node.tables.gossip_items.list_unshared_ids()) for node in cluster.nodes))
         cluster.recorder.traces.clear()
@@ -202,11 +202,11 @@ def run_soak(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
     cluster.run_for(20)  # let the last restarted node establish its connections
     limit = 3 * params.nodes  # one head, one contact statement and one ballot per member
     if max_items > limit:
-        violations.append(f"A node holds {max_items} items, more than {limit}: something is kept for ever.")
+        violations.append(f"A node stores {max_items} items, more than {limit}: some items are never pruned.")
     # Compare with the second quarter, since per-peer state still grows in the first.
     limit = sizes[1] * 3 // 2 + BYTES_PER_SEEN_ITEM * (seen_counts[-1] - seen_counts[1])
     if sizes[-1] > limit:
-        violations.append(f"A node takes {sizes[-1]} bytes of memory at the end, more than {limit}.")
+        violations.append(f"A node uses {sizes[-1]} bytes of memory at the end, more than {limit}.")
     return cluster, {
         "traffic": meter.read(),
         "links": metrics.collect_connection_metrics(cluster),

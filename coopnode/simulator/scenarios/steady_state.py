@@ -42,9 +42,7 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
     # Exclude their own streams, because own heads are exchanged separately in the status message.
     streams = cluster.coop.members[2 : 2 + params.held]
     if len(streams) < params.held:
-        raise InvalidSimulationError(
-            f"To hold {params.held:,} heads there must be {params.held + 2:,} nodes (--nodes)."
-        )
+        raise InvalidSimulationError(f"Storing {params.held:,} heads requires {params.held + 2:,} nodes (--nodes).")
     for member in streams:
         data = cluster.coop.sign_head(member, 1_000_000 + member.number, b"held %d" % member.number)
         for node in (first, second):

@@ -142,7 +142,7 @@ class ViolationHarness:
         """Connect an adversary that completes a valid handshake."""
         member = self.next_member() if member is None else member
         adversary = self.connect(member, self.build_local_peer(member))
-        self.expect(adversary.is_admitted, "A member that does all as it should is let in. (9.2)")
+        self.expect(adversary.is_admitted, "A member with a valid handshake must be admitted.")
         return adversary
 
     def disconnect(self, adversary: AdversaryPeer) -> None:
@@ -182,7 +182,7 @@ def run_violation_checks(
     """Run the violation checks in order."""
     if params.nodes != HONEST_NODES + ADVERSARY_MEMBERS:
         raise InvalidSimulationError(
-            f"Manners are tried in a full mesh of {HONEST_NODES + ADVERSARY_MEMBERS} nodes (--nodes)."
+            f"This scenario requires a full mesh of exactly {HONEST_NODES + ADVERSARY_MEMBERS} nodes (--nodes)."
         )
 
     def get_node_factory(number: int) -> NodeFactory:

@@ -30,7 +30,7 @@ _CODES_BY_MESSAGE = {"refuses SSL": TLS_UNAVAILABLE, "Authentication method": AU
 def connect_to_server(dsn: PostgresDsn) -> PostgresDriver:
     """Connect to the first suitable server. Raises the PostgresError of the last server tried."""
     targets = ("standby", "any") if dsn.target_session_attrs == "prefer-standby" else (dsn.target_session_attrs,)
-    failure = PostgresError("no server")
+    failure = PostgresError("no server is configured")
     for target in targets:
         for host, port in dsn.hosts:
             try:
@@ -43,7 +43,7 @@ def connect_to_server(dsn: PostgresDsn) -> PostgresDriver:
             if target == "any" or _matches_target(driver, target):
                 return driver
             driver.close()
-            failure = PostgresError(f"no server is {target}", WRONG_SERVER_KIND)
+            failure = PostgresError(f"no server matches target_session_attrs={target}", WRONG_SERVER_KIND)
     raise failure
 
 
@@ -88,14 +88,14 @@ def _classify_error(error: Exception) -> PostgresError:
     if isinstance(error, PostgresError):
         return error
     if isinstance(error, ssl.SSLCertVerificationError):
-        return PostgresError(f"its certificate is not trusted: {error.verify_message}", UNTRUSTED_CERTIFICATE)
+        return PostgresError(f"untrusted server certificate: {error.verify_message}", UNTRUSTED_CERTIFICATE)
     cause: BaseException | None = error
     while cause is not None:  # Closing the socket may have failed after the server's rejection.
         if isinstance(cause, native.DatabaseError):
             return wrap_server_error(cause)
         cause = cause.__context__
     code = next((code for text, code in _CODES_BY_MESSAGE.items() if text in str(error)), "")
-    return PostgresError(f"no connection: {error}", code)
+    return PostgresError(f"could not connect: {error}", code)
 
 
 def _open_socket(dsn: PostgresDsn, host: str, port: int) -> socket.socket:
@@ -144,7 +144,7 @@ def _build_ssl_context(dsn: PostgresDsn) -> ssl.SSLContext | bool | None:
         context.load_default_certs()
     elif should_verify:
         if not dsn.ssl_root_cert:
-            raise PostgresError("no certificates are trusted", UNTRUSTED_CERTIFICATE)
+            raise PostgresError("no trusted CA certificates are configured", UNTRUSTED_CERTIFICATE)
         context.load_verify_locations(dsn.ssl_root_cert)
     if dsn.ssl_cert:
         context.load_cert_chain(dsn.ssl_cert, dsn.ssl_key or None)

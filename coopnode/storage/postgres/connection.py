@@ -287,50 +287,56 @@ def translate_postgres_error(error: PostgresError) -> StorageError:
         return StorageError(_PERMANENT_ERRORS[error.code])
     if error.code[:2] in ("", "08", "57"):
         return StorageUnavailableError(
-            "The PostgreSQL database of this node does not answer. Start it, or mend the way to it: the node then "
-            "goes on by itself, and nothing that it has acknowledged is lost."
+            "The PostgreSQL server is not responding. Start it or fix the network connection; the node then "
+            "resumes automatically, and no acknowledged data is lost."
         )
-    return StorageError(f"The PostgreSQL database of this node failed: {error}")
+    return StorageError(f"PostgreSQL error: {error}")
 
 
 _LOCK_HELD_MESSAGE = (
-    "PostgreSQL still holds the place of a node that writes there: most likely this one's lost connection, which ends "
-    "within a minute. The node then goes on by itself."
+    "The PostgreSQL writer lock is still held, probably by this node's lost connection, which times out "
+    "within a minute. The node then resumes automatically."
 )
-_OTHER_WRITER_MESSAGE = (
-    "Another node has written to this PostgreSQL database meanwhile. Stop it, and start this one anew."
-)
+_OTHER_WRITER_MESSAGE = "Another node has written to this PostgreSQL database. Stop that node and restart this one."
 _STALE_MESSAGE = (
-    "The PostgreSQL database of this node is not as the node has left it: it was put back, or a standby has taken over "
-    "that lacked the last of it. The node starts again, and asks the other members' nodes for what is missing."
+    "The PostgreSQL database is missing recent writes: it was restored from a backup, or a lagging standby "
+    "was promoted. The node will restart and fetch the missing data from other members' nodes."
 )
 _INVALID_DSN_MESSAGE = (
-    "The setting `store` is no address that PostgreSQL understands: postgresql://NAME@HOST/DATABASE. "
-    "docs/large-hub.md says what can stand behind it."
+    "The `store` setting is not a valid PostgreSQL URI. Expected postgresql://NAME@HOST/DATABASE, optionally "
+    "with libpq parameters."
 )
 _READ_ONLY_MESSAGE = (
-    "The PostgreSQL database of this node is read-only, as a standby is. Let `store` lead to the one that takes data, "
-    "or make this one take it: the node then goes on by itself."
+    "The PostgreSQL database is read-only; it may be a standby. Point `store` to the primary or promote this "
+    "server; the node then resumes automatically."
 )
 _TRANSIENT_ERRORS = {
-    "53300": "PostgreSQL has no connection left for this node. Raise `max_connections` there; the node then goes on "
-    "by itself.",
+    "53300": (
+        "PostgreSQL has no free connections. Increase `max_connections` on the server; the node then resumes "
+        "automatically."
+    ),
     "25006": _READ_ONLY_MESSAGE,
     connect.WRONG_SERVER_KIND: _READ_ONLY_MESSAGE,
-    "40001": "PostgreSQL has broken a question off, as a standby does that falls behind. Ask again.",
-    "53100": "The disk of the PostgreSQL database is full: free some space there. Nothing was lost.",
+    "40001": "PostgreSQL canceled a query, which can happen on a lagging standby. Try again.",
+    "53100": "The PostgreSQL server's disk is full. Free up space there. No data was lost.",
 }
-_AUTH_FAILED_MESSAGE = "PostgreSQL does not let this node in. Check name and password in the setting `store`."
+_AUTH_FAILED_MESSAGE = "PostgreSQL authentication failed. Check the user name and password in the `store` setting."
 _PERMANENT_ERRORS = {
-    "55P03": "Another node writes to this PostgreSQL database. Stop it first, or give each a schema of its own.",
+    "55P03": "Another node is writing to this PostgreSQL database. Stop it first, or give each node its own schema.",
     **dict.fromkeys(("28P01", "28000", connect.AUTH_FAILED), _AUTH_FAILED_MESSAGE),
-    connect.TLS_UNAVAILABLE: "This PostgreSQL does not encrypt, and `sslmode` in the setting `store` wants it. Switch it on "
-    "there.",
-    connect.UNTRUSTED_CERTIFICATE: "The certificate of this PostgreSQL is not trusted. Name who has signed it in the setting "
-    "`store`: `sslrootcert=FILE`.",
-    "3D000": "This PostgreSQL database does not exist. Make it with `createdb`, or correct the setting `store`.",
-    "42501": "PostgreSQL does not let this role do that. The role of a node owns the schema; what that of a worker "
-    "reads stands in docs/large-hub.md.",
+    connect.TLS_UNAVAILABLE: (
+        "The PostgreSQL server does not support TLS, but `sslmode` in the `store` setting requires it. "
+        "Enable TLS on the server."
+    ),
+    connect.UNTRUSTED_CERTIFICATE: (
+        "The PostgreSQL server's certificate is not trusted. Add its CA certificate to the `store` setting "
+        "with `sslrootcert=FILE`."
+    ),
+    "3D000": "The PostgreSQL database does not exist. Create it with `createdb`, or correct the `store` setting.",
+    "42501": (
+        "PostgreSQL denied permission. A node's role must own the schema, and a worker's role needs SELECT "
+        "on the tables it reads."
+    ),
     "3F000": "There is no schema for this node in its PostgreSQL database. Make it with CREATE SCHEMA.",
 }
 """Messages by SQLSTATE, or by our own code for failures while connecting."""

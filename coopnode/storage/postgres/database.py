@@ -23,8 +23,8 @@ try:
     from coopnode.storage.postgres.connection import PostgresConnection
 except ImportError as error:
     raise StorageError(
-        "The setting `store` leads to PostgreSQL, and this installation cannot speak with it: "
-        "pip install 'coopnode[postgresql]'."
+        "The `store` setting points to PostgreSQL, but the driver is not installed. Run: pip install "
+        "'coopnode[postgresql]'."
     ) from error
 
 
@@ -100,15 +100,15 @@ def check_version(connection: sqlite3.Connection) -> None:
     applied = _get_applied_migrations(connection)
     if not applied:
         raise StorageError(
-            "There is no node in this PostgreSQL database. Move one there first, on its own machine: "
-            "`coopnode store migrate postgresql://...`."
+            "This PostgreSQL database contains no node. On the node's machine, run `coopnode store migrate "
+            "postgresql://...` first."
         )
     known_migrations = {migration.name for migration in migrations.pending(UtilsDatabase(memory=True))}
     if applied != known_migrations:
-        relation = "an earlier" if applied < known_migrations else "a newer"
+        relation = "an older" if applied < known_migrations else "a newer"
         raise StorageError(
-            f"The node in this PostgreSQL database is of {relation} version of coopnode than this one ({__version__}). "
-            "Install the same version on both machines."
+            f"The node in this PostgreSQL database uses {relation} version of coopnode than this one "
+            f"({__version__}). Install the same version on both machines."
         )
 
 

@@ -139,7 +139,7 @@ class PostgresDriver:
         except BaseException as error:
             self.close()
             if isinstance(error, (native.InterfaceError, OSError)):
-                raise PostgresError(f"the connection is lost: {error}") from error
+                raise PostgresError(f"connection lost: {error}") from error
             raise
 
 

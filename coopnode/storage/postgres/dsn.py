@@ -104,7 +104,7 @@ def parse_dsn(url: str, environment: Mapping[str, str] = os.environ) -> Postgres
         passfile=Path(params.get("passfile") or home / ".pgpass"),
     )
     if dsn.ssl_mode not in SSL_MODES or dsn.target_session_attrs not in TARGET_SESSION_ATTRS:
-        raise InvalidDsnError("sslmode or target_session_attrs")
+        raise InvalidDsnError("invalid sslmode or target_session_attrs")
     return dsn
 
 
@@ -118,7 +118,7 @@ def _parse_uri(url: str) -> dict[str, str]:
     """Split a URI into its parameters."""
     scheme = _SCHEME.match(url)
     if scheme is None or _INVALID_ESCAPE.search(url):
-        raise InvalidDsnError("no address")
+        raise InvalidDsnError("not a PostgreSQL URI")
     rest, _, query = url[scheme.end() :].partition("?")
     authority, _, database = rest.partition("/")
     login, _, servers = authority.rpartition("@")

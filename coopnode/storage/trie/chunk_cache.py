@@ -27,7 +27,7 @@ class MissingChunkBodyError(sqlite3.DatabaseError):
     """
 
     def __init__(self) -> None:
-        super().__init__("a part of a catalogue is missing. Try again; if it stays so, run `coopnode doctor`.")
+        super().__init__("part of a catalog is missing. Try again; if the problem persists, run `coopnode doctor`.")
 
 
 class ChunkCache:

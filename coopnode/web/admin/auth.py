@@ -65,7 +65,7 @@ class AdminAuth:
         csrf.check_host(request, self.node.context.config.public_url)
         csrf.check_origin(request, self.node.context.config.public_url)
         if not await self.is_logged_in(request):
-            raise NodeError("You are not logged in any more: log in and try again.", status=401, problem="login")
+            raise NodeError("Your session has expired. Log in and try again.", status=401, problem="login")
 
     async def is_authorized_form(self, request: web.Request, csrf_token: str) -> bool:
         """Return whether a public form was submitted by the logged-in member with a valid CSRF token."""
@@ -135,35 +135,35 @@ def get_flash_message(key: str) -> str:
     """Return the flash message for a key from the URL. Text from the URL itself is never shown."""
     _ = i18n._
     return {
-        "saved": _("Saved. Buyers see it at once."),
-        "discount": _("Saved. Members see it at once, guests never."),
-        "booked": _("Booked. All members see it."),
-        "cost": _("Members see it beside what comes in. Nobody else does."),
+        "saved": _("Saved. The change is now visible to buyers."),
+        "discount": _("Saved. The discount is visible to members only."),
+        "booked": _("Entry recorded. It is visible to all members."),
+        "cost": _("Saved. Only members can see this, next to the income."),
         "gone": _("Removed."),
-        "kept": _("The list is kept."),
-        "told": _("All members can read it now."),
-        "removed": _("The article is no longer in your shop."),
-        "voted": _("Your ballot is on its way."),
-        "seconded": _("You have seconded it."),
-        "commented": _("All members can read it now."),
-        "proposed": _("Proposed. The other members see it now."),
-        "passphrase": _("The passphrase is set: you can log in with it from now on."),
-        "no_passphrase": _("The passphrase is gone: only links let you in."),
-        "ended": _("That browser is logged out."),
-        "reading": _("It is being read now. Reload this page to see what came of it."),
-        "watched": _("Saved. This page tells you when it runs low."),
-        "stepped": _("Done. The other side hears of it."),
-        "erased": _("Name and address are forgotten here."),
-        "text": _("The text is kept."),
-        "joined": _("You are in it. You hear as soon as it is bought."),
-        "left": _("You are no longer in it."),
-        "closed": _("The pool is closed."),
-        "licensed": _("They may show it now. All members' nodes know it at once."),
-        "asked": _("Asked. When the owner agrees, you can put its goods into your storefront."),
-        "answered": _("Your answer is on its way."),
-        "paid": _("Noted as paid."),
-        "shown": _("It stands in your storefront now."),
-        "forgotten": _("The feed is forgotten. Its articles stay."),
+        "kept": _("List saved."),
+        "told": _("Published to all members."),
+        "removed": _("Product deleted."),
+        "voted": _("Your ballot has been submitted."),
+        "seconded": _("You seconded the proposal."),
+        "commented": _("Published to all members."),
+        "proposed": _("Proposal submitted. It is now visible to the other members."),
+        "passphrase": _("Passphrase set. You can now use it to log in."),
+        "no_passphrase": _("Passphrase removed. You can now log in only with a link."),
+        "ended": _("That browser has been logged out."),
+        "reading": _("Import started. Reload this page to see the result."),
+        "watched": _("Saved. This page will show when stock runs low."),
+        "stepped": _("Done. The other party has been notified."),
+        "erased": _("The name and address have been erased."),
+        "text": _("Reply saved."),
+        "joined": _("You joined the group buy. You will be notified when the order is placed."),
+        "left": _("You left the group buy."),
+        "closed": _("Group buy closed."),
+        "licensed": _("License granted. They can now list your products."),
+        "asked": _("Request sent. Once the seller approves, you can add their products to your storefront."),
+        "answered": _("Your response has been sent."),
+        "paid": _("Marked as paid."),
+        "shown": _("Added to your storefront."),
+        "forgotten": _("Feed removed. Its products were kept."),
     }.get(key, "")
 
 

@@ -81,7 +81,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if action == "remove":
             await admin.run_operation("feed.remove", name=name)
             return see_other(FEEDS_PATH, done="forgotten")
-        raise InvalidInputError("This form is not known here.")
+        raise InvalidInputError("Unknown form action.")
 
     yield admin.page_route(FEEDS_PATH, list_feeds)
     yield admin.form_route(FEEDS_PATH, add_feed)
@@ -92,7 +92,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 def get_source_labels() -> dict[str, str]:
     """Return the labels for the kinds of feed source."""
     return {
-        "": _("A link to a file"),
+        "": _("File URL"),
         FeedKind.WOOCOMMERCE: "WooCommerce",
         FeedKind.SHOPIFY: "Shopify",
         FeedKind.ODOO: "Odoo",
@@ -102,7 +102,7 @@ def get_source_labels() -> dict[str, str]:
 def get_missing_policy_labels() -> dict[str, str]:
     """Return the labels for what happens to listings that disappear from the source."""
     return {
-        MissingProductPolicy.REMOVE: _("They leave your shop"),
-        MissingProductPolicy.SOLD_OUT: _("They stay, as sold out"),
-        MissingProductPolicy.KEEP: _("They stay as they are"),
+        MissingProductPolicy.REMOVE: _("Delete them"),
+        MissingProductPolicy.SOLD_OUT: _("Mark them as sold out"),
+        MissingProductPolicy.KEEP: _("Keep them unchanged"),
     }

@@ -114,7 +114,7 @@ def get_participation(tx: Transaction, context: NodeContext, governance: Governa
         (candidate for candidate in governance.list_proposals() if candidate.statement_id == proposal_id), None
     )
     if proposal is None:
-        raise NotFoundError("This proposal is not known here.")
+        raise NotFoundError("Proposal not found.")
     details = governance.serialize_detail(proposal)
     choice, method, options = details["mine"]["choice"], details["method"], details["options"]
     own_ballots = [ballot for ballot in details["ballots"] if ballot["member"] == context.member_id.hex()]
@@ -155,14 +155,14 @@ def _parse_ballot(proposal: Json, form: Form) -> Any:
         return text + form.get("unit", "")[:1] if re.fullmatch(r"[0-9]+([.,][0-9]+)?", text) else text
     values = [form.get(f"choice{index}", "").strip() for index in range(len(options))]
     if not all(value == "" or (value.isdecimal() and len(value) < 4) for value in values):
-        raise NodeError(_("Write whole numbers only."))
+        raise NodeError(_("Enter whole numbers only."))
     if not any(values):
         return ABSTAIN
     if method != "ranked":
         return [int(value or 0) for value in values]
     ranks = {index: int(value) for index, value in enumerate(values) if value}
     if len(set(ranks.values())) < len(ranks):
-        raise NodeError(_("Two have the same number: give each its own."))
+        raise NodeError(_("Two options have the same rank. Give each a different number."))
     return sorted(ranks, key=lambda index: ranks[index])
 
 

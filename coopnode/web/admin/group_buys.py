@@ -103,5 +103,5 @@ def _parse_int(text: str, default: int) -> int:
     if not digits:
         return default
     if not (digits.isascii() and digits.isdigit() and len(digits) <= _MAX_DIGITS):
-        raise InvalidInputError(_("Write whole numbers, such as 6."))
+        raise InvalidInputError(_("Enter a whole number, such as 6."))
     return int(digits)

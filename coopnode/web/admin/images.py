@@ -52,7 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         storefronts = (await admin.run_operation("storefront.list"))["storefronts"]
         storefront = next((candidate for candidate in storefronts if candidate["key"] == key), None)
         if storefront is None:
-            raise NotFoundError("You have no such storefront.")
+            raise NotFoundError("Storefront not found.")
         await admin.run_operation("storefront.set", key=key, name=storefront["name"], logo=digest)
         return see_other(f"/own/shops/{key}", done="saved")
 
@@ -94,7 +94,7 @@ async def _receive_upload(request: web.Request, session_token: str) -> tuple[str
         while chunk := await part.read_chunk(_CHUNK_BYTES):
             data += chunk
             if len(data) > MAX_IMAGE_BYTES:
-                raise InvalidInputError("This picture is too large: make it smaller first.")
+                raise InvalidInputError("This image is too large. Resize it and try again.")
         if data:
             return form.get("sku", ""), bytes(data)
     csrf.check_csrf_token(session_token, form)

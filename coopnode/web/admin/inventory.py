@@ -106,7 +106,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             before = {} if is_new else (await admin.run_operation("stock.show", sku=sku))["listing"]
             if is_new and sku and await _listing_exists(admin, sku):
-                raise InvalidInputError(_("You have an article with this number already."))
+                raise InvalidInputError(_("You already have a product with this SKU."))
             listing = _parse_listing_form(form, before)
             quantity = form.get("quantity", "").strip()
             stock = parse_stock_quantity(quantity) if quantity else {}
@@ -151,7 +151,7 @@ def parse_stock_quantity(text: str) -> dict[str, Any]:
     try:
         return {"quantity_milli": money.parse_quantity(text.strip())}
     except ParseError as error:
-        raise InvalidInputError(_("Write how many there are as a number, such as 12 or 2.5.")) from error
+        raise InvalidInputError(_("Enter the stock quantity as a number, such as 12 or 2.5.")) from error
 
 
 def _to_form_values(item: Json) -> Json:
@@ -225,7 +225,7 @@ def _parse_listing_form(form: Form, before: Json) -> Json:
         listing["tax_included"] = False  # the price excludes tax, but the rate is not specified
     attributes = [line.partition(":") for line in values["attributes"].splitlines() if line.strip()]
     if not all(colon and name.strip() and value.strip() for name, colon, value in attributes):
-        raise InvalidInputError(_("Write each property on a line of its own, such as “Colour: red”."))
+        raise InvalidInputError(_("Enter one attribute per line, such as “Color: red”."))
     if attributes:
         listing["attributes"] = {name.strip(): value.strip() for name, _colon, value in attributes}
     return listing

@@ -75,7 +75,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     file, form = await _receive_upload(request, admin.get_session_token(request), get_upload_dir())
             except (InvalidInputError, UnreadableFileError, TimeoutError) as error:
                 await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
-                return await render(request, {"trouble": str(error) or i18n._("Choose the file again.")}, 400)
+                return await render(request, {"trouble": str(error) or i18n._("Please upload the file again.")}, 400)
             return await process_file(request, file, UploadOptions.from_form(form))
 
     async def continue_import(request: web.Request, form: Form) -> web.StreamResponse:
@@ -86,7 +86,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def continue_locked(request: web.Request, form: Form) -> web.StreamResponse:
         file = next(iter(get_upload_dir().glob("*")), None)
         if file is None or file.name != form.get("file"):
-            return await render(request, {"trouble": i18n._("Choose the file again.")}, 400)
+            return await render(request, {"trouble": i18n._("Please upload the file again.")}, 400)
         if "column-0" in form:
             try:
                 await asyncio.to_thread(_save_column_mapping, admin, file, form)
@@ -213,7 +213,7 @@ async def _receive_upload(request: web.Request, session_token: str, upload_dir: 
                 size += len(data)
                 if size > MAX_FILE_BYTES:
                     raise InvalidInputError(
-                        i18n._("This file is too large for a page: `coopnode stock import` takes it.")
+                        i18n._("This file is too large to upload. Import it with `coopnode stock import`.")
                     )
                 output.write(data)
     csrf.check_csrf_token(session_token, form)

@@ -46,7 +46,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Save the invoice settings."""
         days = form.get("days", "").strip() or "0"
         if not (days.isascii() and days.isdigit() and len(days) <= MAX_DAYS_DIGITS):
-            return await render(request, form, _("Write the days as whole numbers."), 400)
+            return await render(request, form, _("Enter the number of days as a whole number."), 400)
         settings: Json = {name: form.get(name, "").replace("\r\n", "\n") for name in TEXT_FIELDS}
         settings |= {"days": int(days), "automatic": "automatic" in form, "exports": "exports" in form}
         try:

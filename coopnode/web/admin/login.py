@@ -63,14 +63,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             token = await node.write(sessions.redeem_login_token, env, link_token, user_agent)
             if token is None:
                 return await render_login(
-                    request, "", _("This link has been used or is too old. `coopnode login` makes a new one."), 403
+                    request,
+                    "",
+                    _("This link has expired or was already used. Run `coopnode login` to get a new one."),
+                    403,
                 )
             return redirect_with_session(request, token, next_path)
         throttle.check(env.now_ms())
         # Count the attempt first, or concurrent attempts would bypass the throttle.
         throttle.record_attempt(env.now_ms(), success=False)
         if not await node.read(sessions.verify_passphrase, str(form.get("passphrase", ""))):
-            return await render_login(request, "", _("This is not the passphrase."), 403)
+            return await render_login(request, "", _("Incorrect passphrase."), 403)
         throttle.record_attempt(env.now_ms(), success=True)
         return redirect_with_session(request, await node.write(sessions.create_session, env, user_agent), next_path)
 
@@ -120,7 +123,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             token_hash = bytes.fromhex(form.get("id", ""))
         except ValueError:
-            raise NodeError("This browser is not logged in any more.") from None
+            raise NodeError("This session has already ended.") from None
         await node.write(lambda tx: tx.sessions.delete(token_hash))
         return see_other("/own/browsers", done="ended")
 

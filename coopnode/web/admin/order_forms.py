@@ -35,11 +35,11 @@ def parse_event_data(form: Form) -> Json:
     if rows:
         data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
         if not data["lines"]:
-            raise InvalidInputError(_("Choose at least one pack."))
+            raise InvalidInputError(_("Select at least one item."))
     return data
 
 
 def _parse_int(text: str) -> int:
     if not (text.isascii() and text.isdigit() and len(text) <= 9):
-        raise InvalidInputError(_("Write how many packs as a whole number."))
+        raise InvalidInputError(_("Enter the quantity as a whole number."))
     return int(text)

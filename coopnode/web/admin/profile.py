@@ -88,8 +88,6 @@ def _parse_form(form: Form) -> Json:
         try:
             latitude, longitude = (int(Decimal(part.strip()) * DEGREE_E7) for part in coordinates.split(","))
         except (ValueError, InvalidOperation, OverflowError):
-            raise InvalidInputError(
-                _("Write the place as two numbers, as maps show them: 47.05123, 8.30590.")
-            ) from None
+            raise InvalidInputError(_("Enter the location as coordinates, such as 47.05123, 8.30590.")) from None
         profile["place"] = {"lat_e7": latitude, "lon_e7": longitude}
     return profile

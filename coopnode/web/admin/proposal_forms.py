@@ -100,8 +100,8 @@ class ProposalForms:
         return ProposalForm(
             QUESTION_KIND,
             _("A question"),
-            _("Members answer yes or no. What it says is a resolution: people carry it out."),
-            _("Shall we open on Mondays?"),
+            _("Members vote yes or no. The result is a resolution and has no automatic effect."),
+            _("Should we open on Mondays?"),
             charter.ORDINARY,
             lambda _form: {},
         )
@@ -110,14 +110,11 @@ class ProposalForms:
         return ProposalForm(
             "options",
             _("A choice"),
-            _("Members choose from what you write down."),
-            _("Which day for the market?"),
+            _("Members choose among the options you list."),
+            _("Which day should the market be held?"),
             charter.ORDINARY,
             lambda form: {"options": _split_lines(form.get("options", "")), **_parse_voting_method(form)},
-            (
-                ProposalField("options", _("What is there to choose from?"), _("One on each line"), multiple=True),
-                *_voting_method_fields(),
-            ),
+            (ProposalField("options", _("Options"), _("One per line"), multiple=True), *_voting_method_fields()),
         )
 
     def _number_form(self) -> ProposalForm:
@@ -126,31 +123,31 @@ class ProposalForms:
         others = [policy for policy in numbers if policy["decision"] == charter.NUMBER and policy not in fee]
         return ProposalForm(
             "number",
-            _("The fee, or another number"),
+            _("Fee or other number"),
             _(
-                "Each member names the value that it thinks right, and the median wins: nobody gains by exaggerating. "
-                "It holds on every node as soon as the vote is over."
+                "Each member enters their preferred value and the median wins, so exaggerating does not help. "
+                "The result takes effect as soon as voting ends."
             ),
             _("Our fee for next year"),
             charter.NUMBER,
             lambda form: {"effect": {"what": "number", "name": form.get("name", "")}},
-            (ProposalField("name", _("Which number?"), choices=_policy_choices(fee + others)),),
+            (ProposalField("name", _("Number to decide"), choices=_policy_choices(fee + others)),),
         )
 
     def _policy_form(self) -> ProposalForm:
         return ProposalForm(
             "set",
-            _("A rule value"),
-            _("Sets one of the values under “Fee and rules” to what you write here, if the members say yes."),
-            _("Two seconders for each proposal"),
+            _("Policy change"),
+            _("If passed, sets one of the co-op's policies to the value you enter."),
+            _("Require two seconders for each proposal"),
             "",
             lambda form: {
                 "effect": {"what": "set", "name": form.get("name", ""), "value": form.get("value", "").strip()}
             },
             (
-                ProposalField("name", _("Which value?"), choices=_policy_choices(self._policies)),
+                ProposalField("name", _("Policy"), choices=_policy_choices(self._policies)),
                 ProposalField(
-                    "value", _("What shall it be?"), _("A share as 1.5%, a time as 30d or 12h, else a number or a word")
+                    "value", _("New value"), _("A percentage (1.5%), a duration (30d or 12h), a number or a word")
                 ),
             ),
         )
@@ -162,22 +159,22 @@ class ProposalForms:
                 amount_minor = parse_price(form.get("amount", ""), currency)
             except ParseError as error:
                 raise InvalidInputError(
-                    "Write the amount as a number, such as 500 or 49.90, and its currency."
+                    "Enter the amount as a number, such as 500 or 49.90, and its currency."
                 ) from error
             recipient = form.get("to", "").strip()
             return {"effect": {"what": "spend", "amount_minor": amount_minor, "currency": currency, "to": recipient}}
 
         return ProposalForm(
             "spend",
-            _("Money"),
-            _("Spends money of the co-op. The minutes say that it was decided; whoever keeps the till pays."),
+            _("Spending"),
+            _("Authorizes an expense. The decision is recorded in the minutes and the treasurer makes the payment."),
             _("A second-hand van"),
             charter.SPENDING,
             to_arguments,
             (
-                ProposalField("amount", _("How much?")),
-                ProposalField("currency", _("Currency"), _("Three letters, such as EUR")),
-                ProposalField("to", _("Who gets it, or what is it for?")),
+                ProposalField("amount", _("Amount")),
+                ProposalField("currency", _("Currency"), _("Three-letter code, such as EUR")),
+                ProposalField("to", _("Recipient or purpose")),
             ),
         )
 
@@ -191,20 +188,18 @@ class ProposalForms:
             effect = {"what": "elect", "office": office, "candidates": candidates, "term_ms": term_ms}
             return {"effect": effect, **_parse_voting_method(form, "ranked")}
 
-        terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("half a year")))
+        terms = (("1y", _("one year")), ("2y", _("two years")), ("3y", _("three years")), ("183d", _("six months")))
         return ProposalForm(
             "elect",
-            _("An election"),
-            _("Fills an office for some time. “tellers” are those who sign the minute book."),
+            _("Election"),
+            _("Fills an office for a fixed term. Tellers are the members who sign the minutes."),
             _("Our board for the next two years"),
             charter.ELECTION,
             to_arguments,
             (
-                ProposalField("office", _("Which office?"), _("Such as board, treasurer or tellers")),
-                ProposalField(
-                    "candidates", _("Who stands for it?"), choices=self._member_choices(ACTIVE), multiple=True
-                ),
-                ProposalField("term", _("For how long?"), choices=terms),
+                ProposalField("office", _("Office"), _("For example board, treasurer or tellers")),
+                ProposalField("candidates", _("Candidates"), choices=self._member_choices(ACTIVE), multiple=True),
+                ProposalField("term", _("Term"), choices=terms),
                 *_voting_method_fields("ranked"),
             ),
         )
@@ -218,15 +213,15 @@ class ProposalForms:
 
         return ProposalForm(
             "recall",
-            _("End a term of office"),
-            _("Whoever is chosen here holds the office no longer. The seat stays empty until the next election."),
-            _("End the treasurer's term"),
+            _("Recall from office"),
+            _("Removes a member from office. The seat stays vacant until the next election."),
+            _("Recall the treasurer"),
             charter.RECALL,
             to_arguments,
             (
                 ProposalField(
                     "holder",
-                    _("Whose?"),
+                    _("Office holder"),
                     choices=tuple(
                         (f"{holder['member']} {office}", f"{holder['name']}, {office}") for holder, office in holders
                     ),
@@ -240,31 +235,31 @@ class ProposalForms:
         applicants = tuple((application["member"], application["name"]) for application in self.applications)
         return ProposalForm(
             "admit",
-            _("Admit a business"),
-            _("It has applied and becomes a member as soon as the vote is over."),
+            _("Admit a member"),
+            _("If passed, the applicant becomes a member as soon as voting ends."),
             _("Welcome the new dairy"),
             charter.ADMISSION,
             lambda form: {"effect": {"what": "admit", "application": form.get("application", "")}},
-            (ProposalField("application", _("Who?"), choices=applicants),),
+            (ProposalField("application", _("Applicant"), choices=applicants),),
         )
 
     def _criterion_form(self) -> ProposalForm:
         def to_arguments(form: Form) -> Json:
             name = re.sub(r"\W+", "_", tokenizer.fold_text(form.get("criterion", ""))).strip("_")
             if not name:
-                raise InvalidInputError("Give the criterion a short name, such as local.")
+                raise InvalidInputError("Enter a short name for the criterion, such as local.")
             return {"effect": {"what": "set", "name": CRITERION_PREFIX + name, "value": form.get("asked", "").strip()}}
 
         return ProposalForm(
             "criterion",
-            _("Something to vouch for"),
-            _("Members then vouch for each other that it is so, and buyers can search by it."),
-            _("Vouch for local growers"),
+            _("New seller criterion"),
+            _("Members can then attest that a seller meets it, and buyers can filter by it."),
+            _("Add a criterion for local growers"),
             charter.ORDINARY,
             to_arguments,
             (
-                ProposalField("criterion", _("Short name"), _("Such as local, organic or repairs")),
-                ProposalField("asked", _("What must be true?"), _("Such as: Is most of it grown within 50 km?")),
+                ProposalField("criterion", _("Short name"), _("For example local, organic or repairs")),
+                ProposalField("asked", _("Requirement"), _("For example: Is most of it grown within 50 km?")),
             ),
         )
 
@@ -273,8 +268,8 @@ class ProposalForms:
         return ProposalForm(
             "suspend",
             _("Suspend a member"),
-            _("Takes its vote away, and its articles out of the search, for some time."),
-            _("Too many orders were not sent"),
+            _("Temporarily removes the member's vote and hides their products from search."),
+            _("Too many orders were not shipped"),
             charter.SUSPENSION,
             lambda form: {
                 "effect": {
@@ -284,8 +279,8 @@ class ProposalForms:
                 }
             },
             (
-                ProposalField("member", _("Whom?"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT)),
-                ProposalField("time", _("For how long?"), choices=durations),
+                ProposalField("member", _("Member"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT)),
+                ProposalField("time", _("Duration"), choices=durations),
             ),
         )
 
@@ -293,13 +288,13 @@ class ProposalForms:
         return ProposalForm(
             "expel",
             _("Expel a member"),
-            _("It is heard first, and may ask the members to lift the decision before it takes effect."),
-            _("Why it cannot stay with us"),
+            _("The member can respond first, and can appeal before the decision takes effect."),
+            _("Repeated breaches of our rules"),
             charter.EXPULSION,
             lambda form: {"effect": {"what": "expel", "member": form.get("member", "")}},
             (
                 ProposalField(
-                    "member", _("Whom?"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT, "suspended")
+                    "member", _("Member"), choices=self._member_choices(ACTIVE, ASSOCIATE, DORMANT, "suspended")
                 ),
             ),
         )
@@ -307,14 +302,14 @@ class ProposalForms:
     def _reinstatement_form(self) -> ProposalForm:
         return ProposalForm(
             "reinstate",
-            _("Take a member back"),
-            _("Ends a suspension, gives a vote to who trades without one, or takes a former member in again."),
+            _("Reinstate a member"),
+            _("Ends a suspension, gives an associate member a vote, or readmits a former member."),
             _("Welcome back"),
             charter.ADMISSION,
             lambda form: {"effect": {"what": "reinstate", "member": form.get("member", "")}},
             (
                 ProposalField(
-                    "member", _("Whom?"), choices=self._member_choices("suspended", ASSOCIATE, LEFT, EXPELLED)
+                    "member", _("Member"), choices=self._member_choices("suspended", ASSOCIATE, LEFT, EXPELLED)
                 ),
             ),
         )
@@ -322,10 +317,11 @@ class ProposalForms:
     def _key_recovery_form(self) -> ProposalForm:
         return ProposalForm(
             "rekey",
-            _("A new key for a member"),
+            _("Replace a member's key"),
             _(
-                "For who has lost all keys. Whoever has made the line will speak for that member: its articles, its "
-                "orders, its vote. Do not trust a message: go there or call, and let the member read its number to you."
+                "For a member who has lost all their keys. The person who created the recovery request will "
+                "control that member's products, orders and vote. Do not rely on a message: visit or call the "
+                "member and have them read out its number."
             ),
             _("A new key after the fire"),
             charter.ADMISSION,
@@ -333,8 +329,8 @@ class ProposalForms:
             (
                 ProposalField(
                     "line",
-                    _("The line that the member has sent you"),
-                    _("`coopnode key regain` makes it"),
+                    _("Recovery request from the member"),
+                    _("Created with `coopnode key regain`"),
                     multiple=True,
                 ),
             ),
@@ -344,7 +340,7 @@ class ProposalForms:
         return ProposalForm(
             "appeal",
             _("Appeal"),
-            _("The members have decided to expel you. Ask them to lift it before it takes effect."),
+            _("The members have voted to expel you. Ask them to reverse the decision before it takes effect."),
             _("Why I should stay"),
             charter.APPEAL,
             lambda _form: {"effect": {"what": "appeal"}},
@@ -358,7 +354,7 @@ class ProposalForms:
                 name: text for name in (*_DURATION_FIELDS, *_PERCENT_FIELDS) if (text := form.get(name, "").strip())
             }
             if not values:
-                raise InvalidInputError("Say at least one thing that shall change.")
+                raise InvalidInputError("Change at least one value.")
             rule = {
                 f"{name}_ms": governance_parsing.parse_duration(text)
                 for name, text in values.items()
@@ -371,33 +367,33 @@ class ProposalForms:
             }
             return {"effect": {"what": "rule", "decision": form.get("decision", ""), "rule": rule}}
 
-        unchanged_hint = _("Empty: as it is now")
-        duration_hint = _("Such as 12h or 7d. {rest}", rest=unchanged_hint)
+        unchanged_hint = _("Leave empty to keep the current value")
+        duration_hint = _("For example 12h or 7d. {rest}", rest=unchanged_hint)
         return ProposalForm(
             "rule",
-            _("How we decide"),
-            _("Changes how one class of decisions is taken. What is under way keeps the rule that it began with."),
+            _("Voting rules"),
+            _("Changes the rules for one class of decision. Open proposals keep the rules they started with."),
             _("Two weeks to vote on spending"),
             charter.CHARTER,
             to_arguments,
             (
                 ProposalField(
                     "decision",
-                    _("Which decisions?"),
+                    _("Class of decision"),
                     choices=tuple(
                         (decision, filters.format_decision_class(decision)) for decision in charter.DEFAULT_RULES
                     ),
                 ),
-                ProposalField("notice", _("Time to discuss before voting begins"), duration_hint, is_required=False),
-                ProposalField("window", _("Time to vote"), duration_hint, is_required=False),
-                ProposalField("quorum", _("How many must take part, in per cent"), unchanged_hint, is_required=False),
+                ProposalField("notice", _("Discussion period"), duration_hint, is_required=False),
+                ProposalField("window", _("Voting period"), duration_hint, is_required=False),
+                ProposalField("quorum", _("Quorum (percent)"), unchanged_hint, is_required=False),
                 ProposalField(
                     "threshold",
-                    _("Share of yes that carries it, in per cent"),
-                    _("50: more than half. {rest}", rest=unchanged_hint),
+                    _("Approval threshold (percent)"),
+                    _("50 means more than half. {rest}", rest=unchanged_hint),
                     is_required=False,
                 ),
-                ProposalField("timelock", _("Time until it is in force"), duration_hint, is_required=False),
+                ProposalField("timelock", _("Delay before taking effect"), duration_hint, is_required=False),
             ),
         )
 
@@ -434,18 +430,19 @@ def _policy_choices(policies: Iterable[Json]) -> Choices:
 def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, ProposalField]:
     """Return the fields for the voting method and the number of winners."""
     labels = {
-        "approval": _("Tick all that are right"),
-        "ranked": _("Number them: the best is 1"),
-        "score": _("Give each 0 to 5 points"),
-        "star": _("0 to 5 points, then the better liked of the best two"),
+        "approval": _("Approval: select all acceptable options"),
+        "ranked": _("Ranked: number the options, 1 being best"),
+        "score": _("Score: give each option 0 to 5 points"),
+        "star": _("STAR: 0 to 5 points, then a runoff between the top two"),
     }
     order = sorted(labels, key=lambda method: method != default)
     return (
+        ProposalField("method", _("Voting method"), choices=tuple((method, labels[method]) for method in order)),
         ProposalField(
-            "method", _("How do members answer?"), choices=tuple((method, labels[method]) for method in order)
-        ),
-        ProposalField(
-            "seats", _("How many of them win?"), _("Empty: one, or as many tellers as there must be"), is_required=False
+            "seats",
+            _("Number of winners"),
+            _("Leave empty for one, or for the required number of tellers"),
+            is_required=False,
         ),
     )
 
@@ -453,5 +450,5 @@ def _voting_method_fields(default: str = "approval") -> tuple[ProposalField, Pro
 def _parse_voting_method(form: Form, method: str = "approval") -> Json:
     seats = form.get("seats", "").strip()
     if seats and not (seats.isascii() and seats.isdigit() and 0 < int(seats[:9]) <= 32):
-        raise InvalidInputError("Write how many shall win as a whole number from 1 to 32.")
+        raise InvalidInputError("Enter the number of winners as a whole number from 1 to 32.")
     return {"method": form.get("method", "") or method, "seats": int(seats or 0)}

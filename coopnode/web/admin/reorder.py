@@ -43,7 +43,7 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
         try:
             quantity = form.get("lot", "").strip() or "1"
             if not (quantity.isascii() and quantity.isdigit() and len(quantity) <= 9):
-                raise InvalidInputError(_("Write how many to buy as a whole number."))
+                raise InvalidInputError(_("Enter the reorder quantity as a whole number."))
             point_milli = parse_stock_quantity(form.get("point", ""))["quantity_milli"]
             rule = {"point_milli": point_milli, "lot": int(quantity), "line": form.get("line", "").strip()}
             await admin.run_operation("reorder.set", sku=form.get("sku", "").strip(), **rule)

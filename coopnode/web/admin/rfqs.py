@@ -38,7 +38,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         names = ("text", "purpose", "where", "budget", "kind")
         days = form.get("days", "").strip() or "30"
         if not (days.isascii() and days.isdigit() and len(days) < 5):
-            raise InvalidInputError(_("Write the days as a whole number, such as 30."))
+            raise InvalidInputError(_("Enter the number of days as a whole number, such as 30."))
         fields = {name: form.get(name, "") for name in names}
         await admin.run_operation("wanted.add", what=form.get("what", ""), days=int(days), **fields)
         return see_other("/wanted", done="told")

@@ -75,14 +75,14 @@ def _parse_form(form: Form) -> Json:
     values = {name: form.get(name, "").strip() for name in FIELDS}
     fields: Json = {"currency": values["currency"].upper() or "EUR"}
     if not values["fee"]:
-        raise InvalidInputError(_("Say what it costs; 0 if it costs nothing."))
+        raise InvalidInputError(_("Enter the shipping rate, or 0 for free shipping."))
     for name in ("fee", "free_from", "minimum"):
         if values[name]:
             fields[f"{name}_minor"] = money.parse_price(values[name], fields["currency"])
     if values["within_km"]:
         within_m = money.parse_quantity(values["within_km"])
         if not 0 < within_m <= MAX_DISTANCE_KM * 1_000:
-            raise InvalidInputError(_("Write the distance in kilometres, such as 8 or 2.5."))
+            raise InvalidInputError(_("Enter the distance in kilometers, such as 8 or 2.5."))
         fields["within_m"] = within_m
     countries = [value.strip().upper() for value in values["countries"].split(",") if value.strip()]
     if countries:
@@ -90,6 +90,6 @@ def _parse_form(form: Form) -> Json:
     days = [values["days_least"] or values["days_most"], values["days_most"] or values["days_least"]]
     if any(days):
         if not all(value.isascii() and value.isdigit() and len(value) < 4 for value in days):
-            raise InvalidInputError(_("Write the days as whole numbers."))
+            raise InvalidInputError(_("Enter the number of days as a whole number."))
         fields["days"] = sorted(map(int, days))
     return fields

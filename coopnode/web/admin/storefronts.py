@@ -148,7 +148,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             listing = catalog.get_listing(seller_id, sku)
             if listing is None:
-                raise NotFoundError("There is no such listing here.")
+                raise NotFoundError("Product not found.")
             context = admin.node.context
             rate_bp = SellerTerms(tx, context, seller_id).get_commission_bp(context.member_id, sku, listing)
             return {
@@ -168,7 +168,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         quantity = form.get("packs", "").strip() or "1"
         try:
             if not (quantity.isascii() and quantity.isdigit() and len(quantity) < 10):
-                raise InvalidInputError(_("Write how many you want as a whole number, such as 3."))
+                raise InvalidInputError(_("Enter the quantity as a whole number, such as 3."))
             if not section:
                 section = form.get("new", "").strip()
                 await admin.run_operation("section.set", front=storefront, name=section)
@@ -205,7 +205,7 @@ def _parse_section_form(form: Form) -> Json:
     """Parse the section form. Raises InvalidInputError."""
     position = form.get("position", "").strip()
     if position and not (position.isascii() and position.isdigit() and len(position) < 6):
-        raise InvalidInputError(_("Write the place in the row as a whole number, such as 3."))
+        raise InvalidInputError(_("Enter the position as a whole number, such as 3."))
     member, _unused, sku = form.get("of", "").partition(":")
     return {
         "name": form.get("name", ""),
@@ -234,6 +234,6 @@ def _parse_license_form(form: Form) -> Json:
         try:
             day = datetime.strptime(values["until"], "%Y-%m-%d").replace(tzinfo=UTC)
         except ValueError:
-            raise InvalidInputError(_("Write the day as 2027-12-31.")) from None
+            raise InvalidInputError(_("Enter the date in the format 2027-12-31.")) from None
         terms["until_ms"] = int(day.timestamp() * 1_000) + DAY_MS - 1
     return terms

@@ -39,7 +39,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     def require_tenant() -> None:
         if not node.context.config.hosting_url:
-            raise NotFoundError("This node is on its own machine: docs/how-to.md says how it moves.")
+            raise NotFoundError(
+                "This node is not hosted by another member. To move it, follow the how-to guide in the documentation."
+            )
 
     async def show_export(request: web.Request) -> web.StreamResponse:
         """Show the export page with a new encryption code for the archive."""
@@ -57,7 +59,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         code = archive_encryption.format_code(archive_encryption.parse_code(form.get("code", "")))
         if not await node.read(is_recent_login, admin.get_session_token(request)):
             raise NodeError(
-                _("Your keys go along. Log out and in again first: then nobody takes them from an open browser."),
+                _("The export contains your keys. For security, log out and log in again first."),
                 status=403,
                 problem="login",
             )

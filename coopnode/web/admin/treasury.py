@@ -76,10 +76,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Download the journal. Query parameters: `form`, `period`."""
         export_format = request.query.get("form", Journal.CSV.value)
         if export_format not in set(Journal):
-            raise InvalidInputError(f"The purse is written as one of: {', '.join(Journal)}.")
+            raise InvalidInputError(f"Unknown journal format. Available formats: {', '.join(Journal)}.")
         result = await admin.run_operation("purse.export", form=export_format, period=request.query.get("period", ""))
         content_type = "text/csv" if export_format == Journal.CSV else "text/plain"
-        disposition = f'attachment; filename="purse.{_FILE_EXTENSIONS[Journal(export_format)]}"'
+        disposition = f'attachment; filename="treasury.{_FILE_EXTENSIONS[Journal(export_format)]}"'
         return web.Response(
             text=result["text"], content_type=content_type, headers={"Content-Disposition": disposition}
         )

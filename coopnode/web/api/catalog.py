@@ -129,7 +129,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         """Return one member."""
         member_id, membership = parse_member_id(request.match_info["member"]), require_coop(node)
         if member_id not in membership.roster.members:
-            raise NotFoundError("There is no such member in this co-op, as far as is known here.")
+            raise NotFoundError("Member not found in this co-op.")
         return await respond(
             request,
             lambda tx, catalog: {
@@ -270,7 +270,7 @@ def parse_search_text(request: web.Request) -> str:
     """Return the `q` parameter. Raises InvalidInputError if it is too long."""
     text = request.query.get("q", "")
     if len(text) > MAX_QUERY_CHARS:
-        raise InvalidInputError(f"A search has at most {MAX_QUERY_CHARS} characters, this one has {len(text)}.")
+        raise InvalidInputError(f"The search text is too long: {len(text)} characters (maximum {MAX_QUERY_CHARS}).")
     return text
 
 
@@ -323,7 +323,7 @@ def require_coop(node: NodeRuntime) -> CoopMembership:
     """Return the node's membership. Raises NodeError if it has not joined a co-op."""
     membership = node.context.membership
     if membership is None:
-        raise NodeError("This node belongs to no co-op yet.", problem="no_coop")
+        raise NodeError("This site is not part of a co-op yet.", problem="no_coop")
     return membership
 
 
@@ -351,5 +351,5 @@ def parse_int_param(request: web.Request, name: str, default: int, minimum: int,
     if text is None:
         return default
     if not (text.isascii() and text.isdigit() and len(text) < 12 and minimum <= int(text) <= maximum):
-        raise InvalidInputError(f"'{name}' must be a whole number from {minimum} to {maximum}.")
+        raise InvalidInputError(f"'{name}' must be an integer from {minimum} to {maximum}.")
     return int(text)

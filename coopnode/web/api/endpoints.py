@@ -78,18 +78,18 @@ class ApiEndpoint(Generic[ResponseT]):
 
 PATH_PARAMS: dict[str, Any] = {
     "member": MemberId,
-    "key": Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="The key of a reference.")],
-    "sku": Annotated[
-        str, Meta(min_length=1, max_length=64, description="The seller's article number; a slash as %2F.")
-    ],
-    "id": Annotated[HexHash, describe_field("A proposal's id.")],
-    "poll": Annotated[HexHash, describe_field("A proposal's id.")],
-    "page": Annotated[str, Meta(pattern="^[0-9]+$", description="The number of a page.")],
-    "name": Annotated[str, Meta(min_length=1, description="The name of what is asked for.")],
-    "front": Annotated[str, describe_field("The key of a storefront.")],
+    "key": Annotated[str, Meta(pattern="^[0-9a-f]{16}$", description="Testimonial key.")],
+    "sku": Annotated[str, Meta(min_length=1, max_length=64, description="The seller's SKU; encode a slash as %2F.")],
+    "id": Annotated[HexHash, describe_field("Proposal ID.")],
+    "poll": Annotated[HexHash, describe_field("Proposal ID.")],
+    "page": Annotated[str, Meta(pattern="^[0-9]+$", description="Block number.")],
+    "name": Annotated[str, Meta(min_length=1, description="Name of the requested item.")],
+    "front": Annotated[str, describe_field("Storefront key.")],
     "number": product_schemas.ProductNumber,
-    "link": Annotated[str, describe_field("The secret part of a private link.")],
-    "kind": Annotated[Literal["member", "policy", "charter", "office", "outcome"], describe_field("What is proved.")],
+    "link": Annotated[str, describe_field("Access token from the private link.")],
+    "kind": Annotated[
+        Literal["member", "policy", "charter", "office", "outcome"], describe_field("Kind of state entry to prove.")
+    ],
 }
 """Types of the path parameters, by name."""
 
@@ -97,27 +97,27 @@ PATH_PARAMS: dict[str, Any] = {
 class BlockListRequest(ApiRequest, frozen=True, kw_only=True):
     """Block list cursor."""
 
-    after: Annotated[int, Meta(ge=0, le=10**15, description="Only pages after this one.")] = 0
+    after: Annotated[int, Meta(ge=0, le=10**15, description="Return only blocks after this number.")] = 0
 
 
 class BallotListRequest(ApiRequest, frozen=True, kw_only=True):
     """Ballot list cursor."""
 
     after: Annotated[
-        str, Meta(pattern="^([0-9a-f]{40})?$", description="Only ballots of voters after this member id.")
+        str, Meta(pattern="^([0-9a-f]{40})?$", description="Return only ballots of voters after this member ID.")
     ] = ""
 
 
 class RelayPollRequest(ApiRequest, frozen=True, kw_only=True):
     """Relay polling parameters."""
 
-    wait: Annotated[int, Meta(ge=0, le=30, description="So many seconds the answer may wait until there is mail.")] = 0
+    wait: Annotated[int, Meta(ge=0, le=30, description="Long-poll timeout in seconds.")] = 0
 
 
 LISTINGS = ApiEndpoint(
     "listings",
     "/api/v1/listings",
-    "Search the co-op's catalogue.",
+    "Search the co-op's catalog.",
     catalog_schemas.ListingSearchResponse,
     catalog_schemas.ListingSearchRequest,
     requires_coop=False,
@@ -125,7 +125,7 @@ LISTINGS = ApiEndpoint(
 LISTING = ApiEndpoint(
     "listing",
     "/api/v1/listings/{member}/{sku:.*}",
-    "Return one listing of one member.",
+    "Get a listing.",
     catalog_schemas.ListingSchema,
     catalog_schemas.ListingDetailRequest,
     has_json_ld=True,
@@ -135,14 +135,14 @@ LISTING = ApiEndpoint(
 EXPORT: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "export",
     "/api/v1/export/listings.ndjson",
-    "Return all listings, one a line, in an order that stays as it is while listings come and go.",
+    "Export all listings, one per line, in an order that is stable under concurrent changes.",
     query_type=catalog_schemas.ListingExportRequest,
     media_type=NDJSON,
 )
 CHANGES: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "changes",
     "/api/v1/changes",
-    "Tell what changes, as it changes (server-sent events).",
+    "Stream changes as server-sent events.",
     query_type=catalog_schemas.ChangeStreamRequest,
     media_type=EVENT_STREAM,
     requires_coop=False,
@@ -150,7 +150,7 @@ CHANGES: ApiEndpoint[ApiResponse] = ApiEndpoint(
 PRODUCTS = ApiEndpoint(
     "products",
     "/api/v1/products",
-    "Find products and what they can be narrowed by, by the members' voted ranking.",
+    "Search products, with facets, using the ranking voted by the members.",
     product_schemas.ProductSearchResponse,
     product_schemas.ProductSearchRequest,
     requires_coop=False,
@@ -158,7 +158,7 @@ PRODUCTS = ApiEndpoint(
 PRODUCT = ApiEndpoint(
     "product",
     "/api/v1/products/{number}",
-    "Return all offers of one product.",
+    "List all offers for a product.",
     product_schemas.ProductOffersResponse,
     product_schemas.OfferFilterRequest,
     has_json_ld=True,
@@ -168,14 +168,14 @@ PRODUCT = ApiEndpoint(
 PROVED_PRODUCTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proved_products",
     "/api/v1/proved/products",
-    "Find products, and return their first offers with proofs.",
+    "Search products and return their top offers with proofs.",
     query_type=product_schemas.ProductSearchRequest,
     media_type=MSGPACK,
 )
 PROVED_PRODUCT: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proved_product",
     "/api/v1/proved/products/{number}",
-    "Return the offers of one product with proofs.",
+    "List a product's offers with proofs.",
     query_type=product_schemas.OfferFilterRequest,
     media_type=MSGPACK,
     can_return_404=True,
@@ -183,29 +183,25 @@ PROVED_PRODUCT: ApiEndpoint[ApiResponse] = ApiEndpoint(
 PROVED_LISTINGS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proved_listings",
     "/api/v1/proved/listings",
-    "Search, and return what is found with proofs.",
+    "Search listings and return them with proofs.",
     query_type=catalog_schemas.ListingSearchRequest,
     media_type=MSGPACK,
 )
 PROVED_LISTING: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proved_listing",
     "/api/v1/proved/listing",
-    "Return one listing with its proof, or the proof that there is none.",
+    "Get a listing with its proof, or a proof of absence.",
     query_type=catalog_schemas.ListingProofRequest,
     media_type=MSGPACK,
     can_return_404=True,
 )
 RFQS = ApiEndpoint(
-    "wanted",
-    "/api/v1/wanted",
-    "Return what members look for and nobody offers.",
-    catalog_schemas.RfqListResponse,
-    PaginationRequest,
+    "wanted", "/api/v1/wanted", "List requests for quotation.", catalog_schemas.RfqListResponse, PaginationRequest
 )
 SHOPPING_LIST_MATCH = ApiEndpoint(
     "list_match",
     "/api/v1/lists/match",
-    "Say who has what is on a shopping list.",
+    "Find sellers for a shopping list.",
     shopping_schemas.ListMatchResponse,
     request_media_types=(JSON,),
     body_type=shopping_schemas.ListMatchRequest,
@@ -213,7 +209,7 @@ SHOPPING_LIST_MATCH = ApiEndpoint(
 SHOPPING_LIST_PLAN = ApiEndpoint(
     "list_plan",
     "/api/v1/lists/plan",
-    "Plan the way to everything on a shopping list.",
+    "Plan a trip for a shopping list.",
     shopping_schemas.TripPlanResponse,
     request_media_types=(JSON,),
     body_type=shopping_schemas.TripPlanRequest,
@@ -221,7 +217,7 @@ SHOPPING_LIST_PLAN = ApiEndpoint(
 CART_ESTIMATE = ApiEndpoint(
     "basket_estimate",
     "/api/v1/baskets/estimate",
-    "Say what a basket over several owners would cost, with delivery.",
+    "Estimate the cost of a multi-seller cart, including shipping.",
     sales_schemas.CartEstimateResponse,
     request_media_types=(JSON,),
     body_type=sales_schemas.CartEstimateRequest,
@@ -229,7 +225,7 @@ CART_ESTIMATE = ApiEndpoint(
 CHECKOUT = ApiEndpoint(
     "basket_send",
     "/api/v1/baskets",
-    "Order for a guest, of several owners at once.",
+    "Check out as a guest, placing one order per seller.",
     sales_schemas.CheckoutResponse,
     request_media_types=(JSON,),
     body_type=sales_schemas.CheckoutRequest,
@@ -239,14 +235,14 @@ CHECKOUT = ApiEndpoint(
 CHECKOUT_ORDERS = ApiEndpoint(
     "basket_follow",
     "/api/v1/orders/{link}",
-    "Say how the orders of a basket stand.",
+    "Get the orders of a checkout.",
     sales_schemas.CheckoutResponse,
     can_return_404=True,
 )
 ORDER_EVENT = ApiEndpoint(
     "basket_say",
     "/api/v1/orders/{link}",
-    "Say something in one of the orders, as their buyer.",
+    "Submit an order event as the buyer.",
     sales_schemas.CheckoutResponse,
     request_media_types=(JSON,),
     body_type=sales_schemas.OrderEventRequest,
@@ -256,7 +252,7 @@ ORDER_EVENT = ApiEndpoint(
 ROOM_OPEN = ApiEndpoint(
     "room_open",
     "/api/v1/rooms",
-    "Open a goal room for a guest, as its buyer.",
+    "Open a goal room as a guest buyer.",
     room_schemas.OpenRoomResponse,
     request_media_types=(JSON,),
     body_type=room_schemas.OpenRoomRequest,
@@ -266,14 +262,14 @@ ROOM_OPEN = ApiEndpoint(
 ROOM = ApiEndpoint(
     "room",
     "/api/v1/rooms/{link}",
-    "Return a goal room as a guest sees it.",
+    "Get the guest view of a goal room.",
     room_schemas.RoomResponse,
     can_return_404=True,
 )
 ROOM_ACTION = ApiEndpoint(
     "room_act",
     "/api/v1/rooms/{link}",
-    "Do something in a goal room, as a guest.",
+    "Perform an action in a goal room as a guest.",
     room_schemas.RoomResponse,
     request_media_types=(JSON,),
     body_type=room_schemas.RoomActionRequest,
@@ -283,28 +279,28 @@ ROOM_ACTION = ApiEndpoint(
 STOREFRONTS = ApiEndpoint(
     "storefronts",
     "/api/v1/storefronts/{member}",
-    "Return the storefronts of a member.",
+    "List a member's storefronts.",
     storefront_schemas.StorefrontListResponse,
     can_return_404=True,
 )
 STOREFRONT = ApiEndpoint(
     "storefront",
     "/api/v1/storefronts/{member}/{front}",
-    "Return a storefront with all that stands in it.",
+    "Get a storefront with its sections and items.",
     storefront_schemas.StorefrontDetailResponse,
     can_return_404=True,
 )
 MEMBERS = ApiEndpoint(
     "members",
     "/api/v1/members",
-    "Return the members of the co-op, by name.",
+    "List the co-op's members by name.",
     catalog_schemas.MemberListResponse,
     PaginationRequest,
 )
 MEMBER = ApiEndpoint(
     "member",
     "/api/v1/members/{member}",
-    "Return one member.",
+    "Get a member.",
     catalog_schemas.MemberDetailResponse,
     has_json_ld=True,
     can_return_404=True,
@@ -312,76 +308,73 @@ MEMBER = ApiEndpoint(
 STATUS = ApiEndpoint(
     "status",
     "/api/v1/status",
-    "Say what this node is and how much it holds.",
+    "Get the node's status and catalog coverage.",
     catalog_schemas.NodeStatusResponse,
     requires_coop=False,
 )
 PROPOSALS = ApiEndpoint(
     "proposals",
     "/api/v1/proposals",
-    "Return proposals with their counts: those under way first, then the latest.",
+    "List proposals with their tallies: active ones first, then newest first.",
     governance_schemas.ProposalListResponse,
     PaginationRequest,
 )
 PROPOSAL = ApiEndpoint(
     "proposal",
     "/api/v1/proposals/{id}",
-    "Return one proposal with text, rule, ballots, comments, and what the minutes say of it.",
+    "Get a proposal with its text, rule, ballots, comments and minutes.",
     governance_schemas.ProposalDetailResponse,
     can_return_404=True,
 )
 MINUTES = ApiEndpoint(
     "minutes",
     "/api/v1/minutes",
-    "Return the minutes, the latest page first.",
+    "List the minutes, newest block first.",
     governance_schemas.MinutesResponse,
     governance_schemas.MinutesRequest,
 )
 MINUTES_BLOCK = ApiEndpoint(
     "page",
     "/api/v1/minutes/{page}",
-    "Return one page of the minutes.",
+    "Get the minutes of one block.",
     governance_schemas.MinutesBlockSchema,
     can_return_404=True,
 )
-POLICY = ApiEndpoint("policy", "/api/v1/policy", "Return every standing value.", governance_schemas.PolicyResponse)
+POLICY = ApiEndpoint("policy", "/api/v1/policy", "List all policy parameters.", governance_schemas.PolicyResponse)
 POLICY_PARAMETER = ApiEndpoint(
     "value",
     "/api/v1/policy/{name}",
-    "Return one standing value with its history.",
+    "Get a policy parameter with its history.",
     governance_schemas.PolicyHistoryResponse,
     can_return_404=True,
 )
 CHARTER = ApiEndpoint(
-    "charter", "/api/v1/charter", "Return how each class of decision is taken.", governance_schemas.CharterResponse
+    "charter", "/api/v1/charter", "Get the voting rules for each decision class.", governance_schemas.CharterResponse
 )
 ROSTER = ApiEndpoint(
     "roster",
     "/api/v1/roster",
-    "Return who belongs to the co-op, and with what standing.",
+    "List members with their membership status.",
     governance_schemas.RosterResponse,
     PaginationRequest,
 )
 TELLERS = ApiEndpoint(
-    "tellers",
-    "/api/v1/tellers",
-    "Return who signs the minute book, and who holds an office.",
-    governance_schemas.TellersResponse,
+    "tellers", "/api/v1/tellers", "List the tellers and office holders.", governance_schemas.TellersResponse
 )
 VOTE_CALENDAR: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "calendar", "/api/v1/votes.ics", "Return when votes open and close, as a calendar.", media_type=CALENDAR
+    "calendar", "/api/v1/votes.ics", "Get poll opening and closing times as a calendar.", media_type=CALENDAR
 )
 STATE_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "proof",
     "/api/v1/proof/{kind}/{name}",
-    "Return one line of the co-op's state with all that proves it.",
+    "Get one entry of the co-op state with its proof.",
     media_type=MSGPACK,
     can_return_404=True,
 )
 LISTING_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "offer",
     "/api/v1/proof/listing/{member}/{sku:.*}",
-    "Return a listing with all that proves it and its seller.",
+    "Get a listing with the proof for it and its seller.",
     query_type=catalog_schemas.ListingLookupRequest,
     media_type=MSGPACK,
     can_return_404=True,
@@ -389,14 +382,14 @@ LISTING_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
 TESTIMONIAL_PROOF: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "reference",
     "/api/v1/proof/reference/{member}/{key}",
-    "Return what a buyer has signed about a member, with all that proves it.",
+    "Get a testimonial with its proof.",
     media_type=MSGPACK,
     can_return_404=True,
 )
 GENESIS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "genesis",
     "/coop/v1/genesis",
-    "Return the charter with its signatures and the founders' identities.",
+    "Get the signed charter and the founders' identities.",
     media_type=MSGPACK,
     requires_coop=False,
     can_return_404=True,
@@ -404,7 +397,7 @@ GENESIS: ApiEndpoint[ApiResponse] = ApiEndpoint(
 BLOCKS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "pages",
     "/coop/v1/pages",
-    "Return official pages with the identity statements needed to check them.",
+    "List finalized blocks with the identity statements needed to verify them.",
     query_type=BlockListRequest,
     media_type=MSGPACK,
     requires_coop=False,
@@ -412,7 +405,7 @@ BLOCKS: ApiEndpoint[ApiResponse] = ApiEndpoint(
 BALLOTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "ballots",
     "/coop/v1/ballots/{poll}",
-    "Return the ballots that were counted in a poll that is over, in order of voter.",
+    "List the counted ballots of a closed poll, ordered by voter.",
     query_type=BallotListRequest,
     media_type=MSGPACK,
     requires_coop=False,
@@ -421,26 +414,26 @@ BALLOTS: ApiEndpoint[ApiResponse] = ApiEndpoint(
 APPLICATIONS: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "apply",
     "/coop/v1/applications",
-    "Take an application with its invitation, both signed.",
+    "Submit a signed membership application with its signed invitation.",
     request_media_types=(MSGPACK, OCTET_STREAM),
 )
 MESSAGE_DELIVERY: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "mail",
     "/coop/v1/mail",
-    "Take sealed letters and receipts for this member, or keep them for one that has made this node its relay.",
+    "Deliver encrypted messages and receipts to this member, or to a member that uses this node as its relay.",
     media_type=MSGPACK,
     request_media_types=(MSGPACK,),
 )
 RELAY_POLL: ApiEndpoint[ApiResponse] = ApiEndpoint(
     "mail_calls",
     "/coop/v1/mail/calls",
-    "Return the mail that this node has kept for the member that signs the call.",
+    "Fetch the messages that this relay holds for the member that signed the request.",
     query_type=RelayPollRequest,
     media_type=MSGPACK,
     request_media_types=(MSGPACK,),
 )
 OPENAPI_DOCUMENT: ApiEndpoint[ApiResponse] = ApiEndpoint(
-    "document", "/api/v1/openapi.json", "Return this description (OpenAPI 3.1).", requires_coop=False
+    "document", "/api/v1/openapi.json", "Get this OpenAPI 3.1 document.", requires_coop=False
 )
 
 ENDPOINTS: tuple[ApiEndpoint[Any], ...] = tuple(

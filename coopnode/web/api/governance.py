@@ -146,7 +146,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 def parse_proposal_id(text: str) -> bytes:
     """Parse a full proposal ID. Raises NotFoundError if it is malformed."""
     if len(text) != 64 or not set(text.lower()) <= set("0123456789abcdef"):
-        raise NotFoundError("A proposal's id has 64 hex digits.")
+        raise NotFoundError("A proposal ID must have 64 hex digits.")
     return bytes.fromhex(text)
 
 
@@ -159,4 +159,4 @@ def build_state_key(kind: str, name: str) -> bytes:
         return prefix + parse_proposal_id(name)
     if kind in ("policy", "office") or (kind == "charter" and name in DEFAULT_RULES):
         return prefix + name.encode()
-    raise NotFoundError("What can be proved: member, policy, charter, office and outcome.")
+    raise NotFoundError("Proofs are available for: member, policy, charter, office and outcome.")

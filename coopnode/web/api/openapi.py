@@ -17,16 +17,16 @@ OPENAPI_VERSION = "3.1.0"
 PROBLEM_MEDIA_TYPE = "application/problem+json"
 _SCHEMA_REF = "#/components/schemas/{name}"
 PROBLEM_DESCRIPTIONS = {
-    400: "The question cannot be used; the sentence says why.",
-    404: "There is nothing here, as far as is known.",
-    406: "The header Accept allows none of the types that this address answers with.",
-    409: "This node belongs to no co-op yet.",
-    413: "More was sent than is taken.",
-    414: "The address is too long.",
-    415: "What was sent has a type that is not taken.",
-    429: "This caller has asked too much; the header Retry-After says when to come back.",
-    500: "The node made a mistake.",
-    503: "What is asked for cannot be reached now.",
+    400: "The request is invalid; `detail` gives the reason.",
+    404: "The resource was not found.",
+    406: "No available media type matches the Accept header.",
+    409: "This node has not joined a co-op yet.",
+    413: "The request body is too large.",
+    414: "The URL is too long.",
+    415: "The request's media type is not supported.",
+    429: "Rate limit exceeded; see the Retry-After header.",
+    500: "Internal server error.",
+    503: "The resource is temporarily unavailable.",
 }
 
 
@@ -59,22 +59,20 @@ def build_openapi(version: str) -> Json:
     return {
         "openapi": OPENAPI_VERSION,
         "info": {
-            "title": "A node of a sales co-operative",
+            "title": "coopnode API",
             "version": version,
-            "description": "What the members sell and what they decide, for everybody to read. No key, no account.",
+            "description": "Public API for a co-op's catalog, orders and decisions. No API key or account is required.",
             "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"},
         },
         "servers": [{"url": "/"}],
         "paths": paths,
         "components": {
             "schemas": schemas,
-            "parameters": {
-                "IfNoneMatch": _build_header_param("If-None-Match", "Tag of an answer that the caller has.")
-            },
+            "parameters": {"IfNoneMatch": _build_header_param("If-None-Match", "ETag of a cached response.")},
             "headers": {
-                "ETag": _build_response_header("Names the answer: send it back as If-None-Match."),
-                "Link": _build_response_header("Addresses of the next and the previous part of a list (RFC 8288)."),
-                "RetryAfter": _build_response_header("Seconds until the caller may ask again.", Count),
+                "ETag": _build_response_header("Response version; send it back in If-None-Match."),
+                "Link": _build_response_header("URLs of the next and previous page (RFC 8288)."),
+                "RetryAfter": _build_response_header("Seconds to wait before retrying.", Count),
             },
             "responses": {
                 f"Problem{status}": _build_problem_response(status, schema_refs[ProblemDetails])
@@ -105,11 +103,11 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
     if endpoint.request_media_types:
         body = {} if endpoint.body_type is None else {"schema": schema_refs[endpoint.body_type]}
         spec["requestBody"] = {"required": True, "content": dict.fromkeys(endpoint.request_media_types, body)}
-        success: Json = {"202": {"description": "Taken: an official page will say what follows."}}
+        success: Json = {"202": {"description": "Accepted. The outcome is recorded in a later finalized block."}}
         if endpoint.response_type is not None:
             success = {
                 "200": {
-                    "description": "The answer.",
+                    "description": "Success.",
                     "content": {endpoint.media_type: {"schema": schema_refs[endpoint.response_type]}},
                 }
             }
@@ -120,13 +118,10 @@ def _build_operation(endpoint: ApiEndpoint[Any], schema_refs: dict[type[msgspec.
     headers = {"ETag": {"$ref": "#/components/headers/ETag"}}
     if endpoint.response_type is not None and "offset" in endpoint.response_type.__struct_fields__:
         headers["Link"] = {"$ref": "#/components/headers/Link"}
-    ok_response: Json = {"description": "The answer.", "headers": headers, "content": {endpoint.media_type: content}}
+    ok_response: Json = {"description": "Success.", "headers": headers, "content": {endpoint.media_type: content}}
     if endpoint.has_json_ld:
         ok_response["content"][JSON_LD] = {}
-    spec["responses"] = {
-        "200": ok_response,
-        "304": {"description": "Nothing has changed since the tag."},
-    } | error_responses
+    spec["responses"] = {"200": ok_response, "304": {"description": "Not modified."}} | error_responses
     return spec
 
 

@@ -37,7 +37,7 @@ def _read_ballots(tx: Transaction, poll_id: bytes, after: bytes) -> list[Any]:
     """Return `[has_more, ballots]` for the voters after `after`, up to the response size limit."""
     stored = tx.poll_archive.list_statements(poll_id, statements.BALLOT)
     if not stored:
-        raise NotFoundError("No ballots of this poll are kept here.")
+        raise NotFoundError("No ballots for this poll are stored on this node.")
     remaining = [ballot for ballot in stored if statements.decode_statement(ballot).member_id > after]
     batch: list[bytes] = []
     bytes_left = MAX_BALLOT_RESPONSE_BYTES
@@ -56,7 +56,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         """Return the genesis bundle."""
         bundle = await node.read(lambda tx: tx.blocks.get_genesis())
         if bundle is None:
-            raise NotFoundError("This node belongs to no co-op yet.")
+            raise NotFoundError("This node is not part of a co-op yet.")
         return web.Response(body=bundle, content_type=MSGPACK)
 
     async def get_blocks(request: web.Request) -> web.Response:
@@ -71,21 +71,19 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         try:
             poll_id = bytes.fromhex(request.match_info["poll"])
         except ValueError as error:
-            raise NotFoundError("A poll's id is in hex digits.") from error
+            raise NotFoundError("The poll ID must be hexadecimal.") from error
         return web.Response(body=encode(await node.read(_read_ballots, poll_id, voter)), content_type=MSGPACK)
 
     async def submit_application(request: web.Request) -> web.Response:
         """Accept an application with its invitation. The member is admitted later, by a finalized block."""
         # This content type triggers a CORS preflight, which fails, so web pages cannot post here.
         if request.content_type not in endpoints.APPLICATIONS.request_media_types:
-            raise NodeError(f"An application is sent as {MSGPACK}.", status=415, problem="unsupported_type")
+            raise NodeError(f"An application must be sent as {MSGPACK}.", status=415, problem="unsupported_type")
         try:
             body = decode(await request.read(), 2 * MAX_STATEMENT_BYTES + 256)
             invitation, application = validation.check_row(body, _APPLICATION_SHAPE)
         except ProtocolError as error:
-            raise InvalidInputError(
-                f"This is not an application: {error.detail}.", problem=error.reason.value
-            ) from error
+            raise InvalidInputError(f"Invalid application: {error.detail}.", problem=error.reason.value) from error
         invitation_result, application_result = await node.ingest_items(
             [(ItemKind.STATEMENT, statement) for statement in (invitation, application)], None
         )

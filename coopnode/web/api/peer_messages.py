@@ -68,11 +68,11 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         async def checked(request: web.Request) -> web.StreamResponse:
             require_coop(node)
             if request.content_type != MSGPACK:  # web pages cannot send this type without a CORS preflight
-                raise NodeError(f"Mail is sent as {MSGPACK}.", status=415, problem="unsupported_type")
+                raise NodeError(f"Messages must be sent as {MSGPACK}.", status=415, problem="unsupported_type")
             try:
                 return await handler(request)
             except ProtocolError as error:
-                raise InvalidInputError(f"This is no mail: {error.detail}.", problem=error.reason.value) from error
+                raise InvalidInputError(f"Invalid message: {error.detail}.", problem=error.reason.value) from error
 
         checked.__doc__ = handler.__doc__
         return checked
@@ -88,7 +88,7 @@ async def _read_body(request: web.Request) -> bytes:
         data += chunk
         if len(data) > MAX_PACKET_BATCH_BYTES:
             raise NodeError(
-                f"A request with mail has at most {MAX_PACKET_BATCH_BYTES} bytes.", status=413, problem="too_large"
+                f"A message request must not exceed {MAX_PACKET_BATCH_BYTES} bytes.", status=413, problem="too_large"
             )
     return bytes(data)
 
@@ -98,8 +98,8 @@ def _answer_poll(node: NodeRuntime, tx: Transaction, envelope: MessagePacket) ->
     membership = require_coop(node)
     identity = membership.get_identity(envelope.member_id)
     if envelope.kind != FETCH or envelope.recipient_id != node.context.member_id:
-        raise ProtocolError(RejectionReason.NOT_FOR_US, "this is no call to this node")
+        raise ProtocolError(RejectionReason.NOT_FOR_US, "not a poll addressed to this node")
     if identity is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the caller is not known here")
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "unknown sender")
     messaging_envelopes.verify_packet(envelope, membership.coop_id, identity)
     return relay.handle_fetch_request(tx, node.context, envelope)

@@ -77,7 +77,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             offers = get_search_service().find_offers(tx, number, query) if number < INVALID_PRODUCT_NUMBER else ()
             rows = [row for offer in offers if (row := _format_offer(catalog, offer)) is not None]
             if not rows:
-                raise NotFoundError("Nobody sells this now, as far as is known here.")
+                raise NotFoundError("This product is not currently available from any seller.")
             origin = {"passed_on": None, "note": listings.get_partial_replica_note(node, catalog)}
             return {"number": str(number), "offers": rows, "coverage": catalog.get_coverage(), **origin}
 

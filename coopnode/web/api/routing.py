@@ -66,28 +66,28 @@ def parse_query(request: web.Request, request_type: type[RequestT]) -> RequestT:
     except msgspec.ValidationError as error:
         missing, invalid = _ERROR_FIELD.findall(str(error))[-1]
         raise InvalidInputError(
-            f"'{missing}' is missing." if missing else _describe_constraint(invalid, fields[invalid])
+            f"'{missing}' is required." if missing else _describe_constraint(invalid, fields[invalid])
         ) from None
 
 
 async def parse_json_body(request: web.Request, request_type: type[RequestT]) -> RequestT:
     """Parse a JSON body. Raises InvalidInputError, or NodeError for another content type."""
     if request.content_type != JSON:
-        raise NodeError(f"This is sent as {JSON}.", status=415, problem="unsupported_type")
+        raise NodeError(f"The request body must be {JSON}.", status=415, problem="unsupported_type")
     try:
         return msgspec.json.decode(await request.read(), type=request_type)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise InvalidInputError(f"This question cannot be read: {error}.") from None
+        raise InvalidInputError(f"Invalid request body: {error}.") from None
 
 
 def _describe_constraint(name: str, field: dict[str, Any]) -> str:
     """Return an error message that states a field's valid values."""
     if field.get("type") == "integer":
-        return f"'{name}' must be a whole number from {field['minimum']} to {field['maximum']}."
+        return f"'{name}' must be an integer from {field['minimum']} to {field['maximum']}."
     if "enum" in field:
         return f"'{name}' must be one of: {', '.join(field['enum'])}."
     if "pattern" in field and len(field["pattern"]) > _MAX_SHOWN_PATTERN_CHARS:
-        return f"'{name}' must be as the documentation says: {field['description']}"
+        return f"'{name}' has an invalid format. Expected: {field['description']}"
     if "pattern" in field:
-        return f"'{name}' must look like {field['pattern'].strip('^$')}."
-    return f"'{name}' has at most {field['maxLength']} characters."
+        return f"'{name}' must match {field['pattern'].strip('^$')}."
+    return f"'{name}' must be at most {field['maxLength']} characters long."

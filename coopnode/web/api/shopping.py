@@ -118,7 +118,7 @@ async def parse_member_request(
 ) -> RequestT:
     """Parse the member's CLI input and add their saved product choices. Raises InvalidInputError."""
     if not ShoppingList(str(arguments.get("text", ""))).parse_lines():
-        raise InvalidInputError("There is nothing on this list.")
+        raise InvalidInputError("The shopping list is empty.")
     arguments = await node.read(
         lambda tx: _normalize_arguments(node.context, CatalogReader(tx, node.context, cache), arguments)
     )
@@ -129,7 +129,7 @@ async def parse_member_request(
     try:
         return msgspec.convert({**arguments, "choices": saved_choices | arguments.get("choices", {})}, request_type)
     except msgspec.ValidationError as error:
-        raise InvalidInputError(f"This cannot be asked: {error}.") from None
+        raise InvalidInputError(f"Invalid request: {error}.") from None
 
 
 def _normalize_arguments(context: NodeContext, catalog: CatalogReader, arguments: Json) -> Json:
@@ -140,8 +140,7 @@ def _normalize_arguments(context: NodeContext, catalog: CatalogReader, arguments
             coordinates = locations.parse_coordinates(text) or locations.locate_town(text, catalog.list_members())
             if coordinates is None:
                 raise InvalidInputError(
-                    f"No member says that it is in '{text[:60]}'. Type another town, or two numbers as maps show them: "
-                    "47.05,8.30."
+                    f"No member is located in '{text[:60]}'. Enter another town, or coordinates such as 47.05,8.30."
                 )
             normalized[name] = ",".join(f"{Decimal(value).scaleb(-7):f}" for value in coordinates)
     if text := str(arguments.get("leave", "")).strip():
@@ -149,8 +148,8 @@ def _normalize_arguments(context: NodeContext, catalog: CatalogReader, arguments
     adopted = parameters.get_criteria(context.require_membership().roster.policy)
     for name in arguments.get("criteria", ()):
         if name not in adopted:
-            available = ", ".join(adopted) or "none so far"
-            raise InvalidInputError(f"'{name[:60]}' is no criterion that the members have voted: there is {available}.")
+            available = ", ".join(adopted) or "none"
+            raise InvalidInputError(f"'{name[:60]}' is not a criterion adopted by the members. Available: {available}.")
     return normalized
 
 
@@ -172,7 +171,7 @@ def parse_location(text: str) -> SearchLocation | None:
         return None
     coordinates = locations.parse_coordinates(text)
     if coordinates is None:
-        raise InvalidInputError(f"There is no place {text}.")
+        raise InvalidInputError(f"Invalid coordinates: {text}.")
     return SearchLocation(*coordinates)
 
 

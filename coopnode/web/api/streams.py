@@ -54,7 +54,7 @@ class StreamLimiter:
         if self._active.total() >= self._max_total or (
             client is not None and self._active[client] >= self._max_per_client
         ):
-            raise NodeError("Too many ask for this at once. Come back in a moment.", status=503, problem="busy")
+            raise NodeError("Too many concurrent streams. Try again in a moment.", status=503, problem="busy")
         self._active[client] += 1
         try:
             yield
@@ -72,7 +72,7 @@ def abort_on_error(request: web.Request) -> Iterator[None]:
     except ConnectionError:
         pass  # client disconnected
     except Exception:  # the response has started, so problem details cannot be sent
-        log.exception("an answer was broken off: %s", request.path)
+        log.exception("Streaming response aborted: %s", request.path)
         if request.transport is not None:
             request.transport.abort()
 

@@ -31,7 +31,7 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         if not webhooks.verify_webhook(settings, secret, request.headers, body):
             if settings.kind is feed_models.FeedKind.WOOCOMMERCE and body.startswith(webhooks.PING_PREFIX):
                 return web.Response(status=204)
-            raise NodeError("The signature does not fit: enter the secret again in the shop.", status=401)
+            raise NodeError("Invalid signature. Enter the webhook secret again in your shop system.", status=401)
         node.feeds.wake(name)
         return web.Response(status=204)
 
@@ -42,6 +42,6 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
             if hmac.compare_digest(webhooks.get_webhook_token(node.context.keys, settings).encode(), token.encode()):
                 secrets = credentials.decrypt_secrets(node.context, settings, row.secret)
                 return row.name, settings, webhooks.get_webhook_secret(node.context.keys, settings, secrets.credentials)
-        raise NotFoundError("There is nothing at this address.")
+        raise NotFoundError("Page not found.")
 
     return [web.post(PATH, handle_webhook)]

@@ -33,7 +33,7 @@ def check_host(request: web.Request, public_url: str) -> None:
     url = f"{request.scheme}://{request.host}"
     raise NodeError(
         _(
-            "The member's pages do not open under the name '{name}'. If it is this node's own, say so in its settings: "
+            "The dashboard is not available at '{name}'. If this hostname is yours, add it to the settings: "
             "public_url = {url}.",
             name=hostname,
             url=url,
@@ -77,7 +77,7 @@ def is_https(request: web.Request, public_url: str) -> bool:
 
 def _csrf_error() -> NodeError:
     return NodeError(
-        "This did not come from a page of this node, or the page was old. Nothing was changed: go back, reload, "
+        "This form has expired or was sent from another site. Nothing was changed. Go back, reload the page "
         "and try again.",
         status=403,
         problem="foreign_form",

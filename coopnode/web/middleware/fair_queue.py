@@ -38,7 +38,7 @@ PACING_THRESHOLD = 32
 """Pending requests per client above which pacing starts. A page with all its images stays below this."""
 PACING_INTERVAL_S = 0.005
 """Allows more than any sustained rate limit, but only a fraction of the node's capacity."""
-TOO_MANY_REQUESTS_TEXT = "You have asked a lot in a short time. Wait a moment.\n"
+TOO_MANY_REQUESTS_TEXT = "Too many requests. Wait a moment and try again.\n"
 SLOT_KEY = web.RequestKey("lane", ExitStack)
 MAX_QUEUED_SEARCHES = 256
 """Total across all clients. Beyond this, the longest queue is shed first."""
@@ -171,7 +171,7 @@ def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
                 return await _handle_if_connected(request, handler)
         except QueueFullError as error:
             raise NodeError(
-                "Too many people are searching here at once. Try again in a few seconds.", status=503, problem="busy"
+                "Search is busy right now. Try again in a few seconds.", status=503, problem="busy"
             ) from error
 
     return limit_searches

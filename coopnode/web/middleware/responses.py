@@ -33,9 +33,9 @@ MAX_URL_BYTES = 16_384
 """Large enough for the longest allowed search in any script."""
 SERVER_NAME = "coopnode"
 HTTP_PROBLEMS = {
-    404: ("not_found", "There is nothing at this address."),
-    405: ("method_not_allowed", "This address does not take this method; the header Allow says which it takes."),
-    413: ("too_large", f"A request has at most {MAX_BODY_BYTES} bytes."),
+    404: ("not_found", "Page not found."),
+    405: ("method_not_allowed", "Method not allowed. See the Allow header for the supported methods."),
+    413: ("too_large", f"The request body must not exceed {MAX_BODY_BYTES} bytes."),
 }
 RETRY_AFTER_S = 5
 """Retry-After value for 503 responses."""
@@ -104,7 +104,7 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
                     request.transport.pause_reading()  # never read pipelined requests
                 await asyncio.sleep(REJECTION_DELAY_S)
             response: web.StreamResponse = error_response(
-                request, 429, "too_many_requests", "You have asked a lot in a short time. Wait a moment."
+                request, 429, "too_many_requests", "Too many requests. Wait a moment and try again."
             )
             if quota.is_persistent:
                 response.force_close()
@@ -129,12 +129,12 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         status, kind, detail = (
             503,
             "store",
-            "This shop can take down nothing now. Nothing was changed: try again later.",
+            "The shop cannot save changes right now. Nothing was changed. Try again later.",
         )
     except StorageError as error:
         status, kind, detail = 503, "store", str(error)
     except CorruptIndexError as error:
-        log.error("the search index is damaged")
+        log.error("The search index is corrupt")
         status, kind, detail = 503, "search_index", str(error)
     except web.HTTPException as error:
         if error.status < 400:
@@ -144,8 +144,8 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
         if "Allow" in error.headers:
             headers["Allow"] = error.headers["Allow"]
     except Exception:
-        log.exception("a request failed: %s %s", request.method, _get_route_pattern(request))
-        status, kind, detail = 500, "internal", "The node made a mistake. Its log says more."
+        log.exception("Request failed: %s %s", request.method, _get_route_pattern(request))
+        status, kind, detail = 500, "internal", "Internal server error. See the server log for details."
     if status == 503:
         headers["Retry-After"] = str(RETRY_AFTER_S)
     response = error_response(request, status, kind, detail)
@@ -156,7 +156,7 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
 def _get_route_pattern(request: web.Request) -> str:
     """Return the route pattern for logging. The actual URL may contain user input or secret tokens."""
     resource = request.match_info.route.resource
-    return "an unknown address" if resource is None else resource.canonical
+    return "an unknown route" if resource is None else resource.canonical
 
 
 def error_response(request: web.Request, status: int, kind: str, detail: str) -> web.Response:
@@ -174,15 +174,15 @@ async def validate_request_middleware(request: web.Request, handler: Handler) ->
     Guessing an encoding could answer a different query, and a small compressed body can expand to gigabytes.
     """
     if hdrs.CONTENT_ENCODING in request.headers:
-        raise NodeError("Send the body as it is, not packed.", status=415, problem="packed_body")
+        raise NodeError("Compressed request bodies are not supported.", status=415, problem="packed_body")
     if len(request.raw_path) > MAX_URL_BYTES:
-        raise NodeError(f"An address has at most {MAX_URL_BYTES} bytes.", status=414, problem="address_too_long")
+        raise NodeError(f"The URL must not exceed {MAX_URL_BYTES} bytes.", status=414, problem="address_too_long")
     try:
         decoded = unquote_to_bytes(request.raw_path).decode()
     except UnicodeError:
         decoded = ""
     if not decoded or _BROKEN_ESCAPE.search(request.raw_path):
-        raise InvalidInputError("The address is not percent-encoded UTF-8.", problem="bad_encoding")
+        raise InvalidInputError("The URL is not percent-encoded UTF-8.", problem="bad_encoding")
     return await handler(request)
 
 
@@ -255,7 +255,7 @@ def accepts_gzip(request: web.Request) -> bool:
 def require_acceptable(request: web.Request, content_type: str) -> None:
     """Raise a 406 error unless the client accepts this content type."""
     if not accepts_type(request, content_type):
-        raise NodeError(f"This address answers with {content_type}.", status=406, problem="not_acceptable")
+        raise NodeError(f"This endpoint only returns {content_type}.", status=406, problem="not_acceptable")
 
 
 def accepts_type(request: web.Request, content_type: str) -> bool:

@@ -106,7 +106,7 @@ def set_passphrase(tx: Transaction, env: Environment, passphrase: str) -> None:
     if not MIN_PASSPHRASE_CHARS <= len(passphrase) <= MAX_PASSPHRASE_CHARS:
         raise InvalidInputError(
             _(
-                "A passphrase has {least} to {most} characters: a few words are easy to remember.",
+                "The passphrase must have {least} to {most} characters. A few words are easy to remember.",
                 least=MIN_PASSPHRASE_CHARS,
                 most=MAX_PASSPHRASE_CHARS,
             )
@@ -149,7 +149,7 @@ class LoginThrottle:
             minutes = -(-(self.locked_until_ms - now_ms) // MINUTE_MS)
             raise NodeError(
                 _(
-                    "There were too many wrong passphrases: try again in {minutes} min, or use `coopnode login`.",
+                    "Too many failed attempts. Try again in {minutes} min, or use `coopnode login`.",
                     minutes=minutes,
                 ),
                 status=429,

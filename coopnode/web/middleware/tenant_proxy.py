@@ -87,7 +87,7 @@ class TenantProxy:
 
     def _require_supervisor(self) -> TenantSupervisor:
         if self._supervisor is None:
-            raise NotFoundError("No seller is hosted here.")
+            raise NotFoundError("No sellers are hosted here.")
         return self._supervisor
 
     async def _forward(self, request: web.Request, name: str, prefix: str) -> web.StreamResponse:
@@ -101,7 +101,7 @@ class TenantProxy:
             return web.Response(status=308, headers={hdrs.LOCATION: f"{prefix}/{path}"})
         decoded_path = unquote(path.partition("?")[0])  # a path has several possible encodings
         if decoded_path.startswith(_PEER_PATHS):
-            raise NotFoundError("Members' nodes call the host of a hosted seller, not the seller.")
+            raise NotFoundError("Peers must connect to the host's node, not to a hosted seller.")
         if request.method == "POST" and decoded_path.startswith(_UPLOAD_PATHS) and "/remove" not in decoded_path:
             await asyncio.to_thread(self._disk_quota.check, tenant, self._node.context.env.monotonic_ms())
         try:
@@ -119,9 +119,7 @@ class TenantProxy:
                 if command is None:
                     return await _rewrite_response(request, prefix, upstream)
         except (aiohttp.ClientConnectionError, TimeoutError) as error:
-            raise NodeError(
-                "This shop's own pages do not answer at the moment.", status=503, problem="closed"
-            ) from error
+            raise NodeError("This shop is temporarily unavailable.", status=503, problem="closed") from error
 
         if command == CLOSE_COMMAND:
             await supervisor.mark_moved(tenant.name)
@@ -146,7 +144,7 @@ class TenantProxy:
         try:
             await supervisor.start_tenant(name, str((await request.post()).get("passphrase", "")))
         except keystore.WrongPassphraseError:
-            return templates.render_locked_page(prefix, _("This is not the passphrase."))
+            return templates.render_locked_page(prefix, _("Incorrect passphrase."))
         throttle.record_attempt(now_ms, success=True)
         with suppress(NodeError):
             await supervisor.wait_for_tenant(name)
@@ -167,7 +165,7 @@ class _TenantDiskQuota:
             self._usage[tenant.name] = now_ms, used_bytes
         if used_bytes > tenant.max_disk_mb * 1_000_000:
             raise NodeError(
-                "Your shop has used up the space that its host gives it. Remove something, or ask your host for more.",
+                "Your shop has reached its storage limit. Delete something or ask your host for more space.",
                 status=507,
                 problem="no_space",
             )

@@ -28,7 +28,7 @@ def create_routes(
 
     async def healthz(_: web.Request) -> web.Response:
         """Liveness probe: the process responds and all its tasks are running."""
-        return _text_response("ok") if readiness.is_alive else _text_response("This node cannot go on.", 503)
+        return _text_response("ok") if readiness.is_alive else _text_response("This node has failed.", 503)
 
     async def readyz(_: web.Request) -> web.Response:
         """Readiness probe: report whether the node is ready, or why not."""
@@ -38,9 +38,7 @@ def create_routes(
     async def metrics(request: web.Request) -> web.Response:
         """Return the metrics in Prometheus text format."""
         if not can_read_metrics(request, node.context.config.metrics_to):
-            return _text_response(
-                "These numbers are for this node's own machine, and for whom 'metrics_to' names.", 403
-            )
+            return _text_response("Metrics are available only from localhost and the addresses in 'metrics_to'.", 403)
         text = metrics_module.render_metrics(await collector.get_series())
         headers = {hdrs.CONTENT_TYPE: metrics_module.CONTENT_TYPE, hdrs.CACHE_CONTROL: "no-store"}
         return web.Response(body=text.encode(), headers=headers)

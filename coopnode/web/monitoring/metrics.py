@@ -40,33 +40,37 @@ class DatabaseMetrics:
 
     last_change: int
     """Sequence number of the latest catalog change. Local to this node and not exported."""
-    members: int = _metric("coopnode_members", "Members of the co-op, this one included.")
-    page: int = _metric("coopnode_minute_book_page", "Latest official page of the minute book; -1 without a co-op.")
-    votes_open: int = _metric("coopnode_votes_open", "Polls that are open.")
+    members: int = _metric("coopnode_members", "Members of the co-op, including this one.")
+    page: int = _metric("coopnode_minute_book_page", "Slot of the latest finalized block, or -1 without a co-op.")
+    votes_open: int = _metric("coopnode_votes_open", "Open polls.")
     votes_waiting: int = _metric("coopnode_votes_waiting", "Open polls in which this member has not voted yet.")
-    listings: int = _metric("coopnode_listings", "Listings held, of all members.")
-    changes_waiting: int = _metric("coopnode_changes_waiting", "Own records that wait to be published.")
-    letters_waiting: int = _metric("coopnode_letters_waiting", "Own letters that nobody has acknowledged yet.")
-    oldest_letter_s: float = _metric("coopnode_oldest_letter_seconds", "How long the oldest of them has waited.")
-    orders_waiting: int = _metric("coopnode_orders_waiting", "Orders of customers that wait for this member.")
+    listings: int = _metric("coopnode_listings", "Listings stored, across all members.")
+    changes_waiting: int = _metric("coopnode_changes_waiting", "Local records waiting to be published.")
+    letters_waiting: int = _metric("coopnode_letters_waiting", "Outgoing messages not yet acknowledged.")
+    oldest_letter_s: float = _metric(
+        "coopnode_oldest_letter_seconds", "Age of the oldest unacknowledged message in seconds."
+    )
+    orders_waiting: int = _metric("coopnode_orders_waiting", "Customer orders that need action from this member.")
 
 
 @dataclass(frozen=True, slots=True)
 class RuntimeMetrics:
     """Metrics of the running process."""
 
-    is_ready: bool = _metric("coopnode_ready", "1 while the node can do its work, else 0: see /readyz.")
-    links: int = _metric("coopnode_links", "Other members' nodes that are linked now.")
-    received_bytes: int = _metric("coopnode_gossip_received_bytes_total", "Bytes that other nodes have sent.")
-    sent_bytes: int = _metric("coopnode_gossip_sent_bytes_total", "Bytes that were sent to other nodes.")
-    missing_records: int = _metric("coopnode_missing_records", "Records of others that are still on their way.")
-    index_age_s: float = _metric("coopnode_index_age_seconds", "How far searches lie behind the store; 0: not at all.")
-    workers: int = _metric("coopnode_workers", "Processes that answer buyers beside the node's own.")
-    free_bytes: int = _metric("coopnode_disk_free_bytes", "What the disk of the data folder still takes.")
-    database_bytes: int = _metric("coopnode_database_bytes", "What the database takes.")
-    memory_bytes: int = _metric("process_resident_memory_bytes", "Memory that the node's own process has.")
-    open_files: int = _metric("process_open_fds", "Files and connections that it has open.")
-    cpu_s: float = _metric("process_cpu_seconds_total", "Seconds that it has worked.")
+    is_ready: bool = _metric("coopnode_ready", "1 if the node is ready, otherwise 0. See /readyz.")
+    links: int = _metric("coopnode_links", "Connected peers.")
+    received_bytes: int = _metric("coopnode_gossip_received_bytes_total", "Bytes received from peers.")
+    sent_bytes: int = _metric("coopnode_gossip_sent_bytes_total", "Bytes sent to peers.")
+    missing_records: int = _metric("coopnode_missing_records", "Records from other members that are not yet synced.")
+    index_age_s: float = _metric(
+        "coopnode_index_age_seconds", "Seconds by which the search index lags behind the database."
+    )
+    workers: int = _metric("coopnode_workers", "Worker processes that are ready.")
+    free_bytes: int = _metric("coopnode_disk_free_bytes", "Free disk space for the data directory in bytes.")
+    database_bytes: int = _metric("coopnode_database_bytes", "Database size in bytes.")
+    memory_bytes: int = _metric("process_resident_memory_bytes", "Resident memory of the main process in bytes.")
+    open_files: int = _metric("process_open_fds", "Open file descriptors.")
+    cpu_s: float = _metric("process_cpu_seconds_total", "CPU time used in seconds.")
 
 
 class MetricsCollector:
@@ -130,9 +134,11 @@ class MetricsCollector:
         ]
         reasons = [({"reason": reason}, number) for reason, number in rejections.items()]
         return [
-            MetricFamily("coopnode_info", "gauge", "The version that runs.", [({"version": coopnode.__version__}, 1)]),
+            MetricFamily("coopnode_info", "gauge", "The running version.", [({"version": coopnode.__version__}, 1)]),
             *scalars,
-            MetricFamily("coopnode_refusals_total", "counter", "What was refused since this folder was made.", reasons),
+            MetricFamily(
+                "coopnode_refusals_total", "counter", "Items rejected since the data directory was created.", reasons
+            ),
             *node.context.ingest.stats.collect_metrics(),
             *self._request_metrics.get_series(),
         ]
@@ -140,8 +146,8 @@ class MetricsCollector:
     def _get_proxy_warnings(self) -> Iterator[str]:
         if self._request_metrics.untrusted_proxy:
             yield _(
-                "Buyers come through a proxy at {address} that this node does not know, so all of them count as one "
-                "caller. Name it in the setting `trusted_proxies`.",
+                "Requests arrive through an untrusted proxy at {address}, so all buyers share one rate limit. "
+                "Add it to the `trusted_proxies` setting.",
                 address=self._request_metrics.untrusted_proxy,
             )
 

@@ -75,7 +75,8 @@ def _format_throttled(
             f"{publication_status.describe_rate_quota(quota, 'bytes')}"
         )
         text = _(
-            "{name} publishes more than your co-op's rule allows ({rule}): its latest word is taken in {seconds} s.",
+            "{name} has exceeded the co-op's publishing limit ({rule}). Their latest update will be accepted "
+            "in {seconds} s.",
             name=name,
             rule=rule,
             seconds=_ceil_seconds(entry.wait_ms),
@@ -83,7 +84,7 @@ def _format_throttled(
     else:
         rule = publication_status.describe_rate_quota(quota, "statements")
         text = _(
-            "{name} has said more than your co-op's rule allows ({rule}): {number} wait to be passed on.",
+            "{name} has exceeded the co-op's statement limit ({rule}). Queued for relay: {number}.",
             name=name,
             rule=rule,
             number=entry.count,
@@ -107,7 +108,7 @@ def _format_oversized(head: SignedHead, node: NodeRuntime, catalog: CatalogReade
         "what": "catalogue",
         "until_ms": None,
         "text": _(
-            "The catalogue of {name} has {rule}: it is not fetched, and the last one that was fetched is shown.",
+            "The catalog of {name} has {rule}. It is no longer synced, and the last synced version is shown.",
             name=name,
             rule=rule,
         ),
@@ -124,7 +125,7 @@ def _format_banned(snapshot: PeerStatusSnapshot, member_id: bytes, ban: PeerBan,
         "why": ban.detail,
         "until_ms": snapshot.now_ms + remaining_ms,
         "text": _(
-            "The node of {name} is not linked to for another {minutes} min: {why}.",
+            "The node of {name} is blocked for another {minutes} min: {why}.",
             name=name,
             minutes=minutes,
             why=ban.detail,

@@ -45,14 +45,14 @@ class ReadinessChecker:
         reasons = []
         if not await self._can_write():
             reasons.append(
-                _("Nothing can be written to the database of this node.")
+                _("This node's database is not writable.")
                 if node.context.config.store
-                else _("Nothing can be written to the disk of this node.")
+                else _("This node's disk is not writable.")
             )
         if not node.indexer.is_ready:
-            reasons.append(_("The search index is being brought up to date."))
+            reasons.append(_("The search index is being updated."))
         if node.context.publisher.phase is PublisherPhase.HALTED:
-            reasons.append(_("This node has stopped publishing: another one runs with the same keys."))
+            reasons.append(_("This node has stopped publishing because another node is running with the same keys."))
         return reasons
 
     async def _can_write(self) -> bool:

@@ -103,10 +103,10 @@ class RequestMetrics:
         requests = [({"kind": kind, "status": status}, count) for (kind, status), count in self.requests.items()]
         latencies = [({"kind": kind}, histogram) for kind, histogram in self._latency.items()]
         return [
-            MetricFamily("coopnode_requests_total", "counter", "Requests answered since the start.", requests),
-            MetricFamily("coopnode_request_seconds", "histogram", "Seconds until an answer was there.", latencies),
+            MetricFamily("coopnode_requests_total", "counter", "Requests handled since startup.", requests),
+            MetricFamily("coopnode_request_seconds", "histogram", "Response time in seconds.", latencies),
             MetricFamily(
-                "coopnode_loop_delay_seconds", "histogram", "How late the event loop was.", [({}, self._loop_lag)]
+                "coopnode_loop_delay_seconds", "histogram", "Event loop lag in seconds.", [({}, self._loop_lag)]
             ),
         ]
 

@@ -140,7 +140,7 @@ def format_unit_price(listing: Json) -> str:
     measure, minor = content[0], unit_prices.compute_unit_price(listing["price"]["minor"], content)
     if measure is BaseUnit.PIECE:
         if minor < 10_000:  # ten cents
-            return _("{price} for {number}", price=_format_milli_price(minor * _HUNDRED, listing), number=_HUNDRED)
+            return _("{price} per {number}", price=_format_milli_price(minor * _HUNDRED, listing), number=_HUNDRED)
         return _("{price} each", price=_format_milli_price(minor, listing))
     symbol = {"m2": "m²"}.get(measure.value, measure.value)
     return _("{price} per {unit}", price=_format_milli_price(minor, listing), unit=symbol)
@@ -211,7 +211,7 @@ def _render_time(time_ms: int, label: str, attributes: str) -> Markup:
     try:
         timestamp = datetime.fromtimestamp(time_ms / 1000, UTC)
     except (OverflowError, ValueError, OSError):
-        return Markup("{}").format(_("in a far future"))
+        return Markup("{}").format(_("in the distant future"))
     return Markup('<time datetime="{}"{}>{}</time>').format(f"{timestamp:%Y-%m-%dT%H:%MZ}", Markup(attributes), label)  # noqa: S704
 
 
@@ -242,13 +242,13 @@ def format_decision_class(name: str) -> str:
         charter.ORDINARY: _("Resolutions"),
         charter.NUMBER: _("The fee and other numbers"),
         charter.SPENDING: _("Spending from the common fund"),
-        charter.ADMISSION: _("Admitting, taking in again, giving a new key"),
+        charter.ADMISSION: _("Admission, reinstatement and key recovery"),
         charter.SUSPENSION: _("Suspending a member"),
         charter.EXPULSION: _("Expelling a member"),
-        charter.APPEAL: _("Lifting an expulsion"),
+        charter.APPEAL: _("Appeals against expulsion"),
         charter.CHARTER: _("Changing the rules"),
         charter.ELECTION: _("Elections"),
-        charter.RECALL: _("Ending a term of office"),
+        charter.RECALL: _("Recall from office"),
     }
     return labels.get(name, name)
 
@@ -256,11 +256,11 @@ def format_decision_class(name: str) -> str:
 def format_member_status(status: str) -> str:
     """Return the label for a membership status."""
     labels = {
-        state.ACTIVE: _("has a vote"),
-        state.NEWCOMER: _("new, will have a vote"),
-        state.ASSOCIATE: _("trades, without a vote"),
-        state.DORMANT: _("silent for long, does not count for quorums"),
-        state.LEFT: _("has left"),
+        state.ACTIVE: _("voting member"),
+        state.NEWCOMER: _("new member, cannot vote yet"),
+        state.ASSOCIATE: _("associate, no vote"),
+        state.DORMANT: _("dormant, not counted toward quorums"),
+        state.LEFT: _("former member"),
         state.EXPELLED: _("expelled"),
         "suspended": _("suspended"),
     }
@@ -282,17 +282,17 @@ def format_policy_value(value: PolicyValue, name: str) -> str:
 def format_ranking_reason(name: str) -> str:
     """Return the label for a component of a search result's score."""
     labels = {
-        "code": _("the article number"),
-        "words": _("the very words"),
-        "rank_title": _("words in the title"),
-        "rank_label": _("words in brand, category or tags"),
-        "rank_text": _("words in the description"),
-        "rank_subject": _("it is about what you look for"),
-        "rank_together": _("words that stand together"),
-        "rank_brief": _("few other words in the title"),
-        "rank_near": _("a seller nearby"),
-        "rank_criterion": _("vouched for by members"),
-        "rank_fresh": _("a fresh word of the seller"),
+        "code": _("matching product code"),
+        "words": _("exact word match"),
+        "rank_title": _("match in the title"),
+        "rank_label": _("match in brand, category or tags"),
+        "rank_text": _("match in the description"),
+        "rank_subject": _("matches the product type"),
+        "rank_together": _("words appear together"),
+        "rank_brief": _("short title"),
+        "rank_near": _("nearby seller"),
+        "rank_criterion": _("verified by members"),
+        "rank_fresh": _("recently updated"),
     }
     return labels.get(name, name)
 

@@ -54,9 +54,9 @@ def format_role(value: str) -> str:
 def format_result(value: str) -> str:
     """Return the label for a goal's result."""
     labels = {
-        GoalResult.REACHED: _("The goal is reached"),
-        GoalResult.PARTLY: _("The goal is partly reached"),
-        GoalResult.NOT_REACHED: _("The goal was not reached"),
+        GoalResult.REACHED: _("Goal achieved"),
+        GoalResult.PARTLY: _("Goal partly achieved"),
+        GoalResult.NOT_REACHED: _("Goal not achieved"),
     }
     return labels[GoalResult(value)]
 
@@ -65,8 +65,8 @@ def format_pending_action(value: str) -> str:
     """Return the label for the action a room is waiting for."""
     labels = {
         PendingRoomAction.SIGN: _("Sign the goal"),
-        PendingRoomAction.PROMISE: _("Take on a promise"),
-        PendingRoomAction.RENEWAL: _("Say what becomes of it"),
+        PendingRoomAction.PROMISE: _("Accept a commitment"),
+        PendingRoomAction.RENEWAL: _("Decide on renewal"),
     }
     return labels.get(PendingRoomAction(value), value)
 
@@ -74,20 +74,20 @@ def format_pending_action(value: str) -> str:
 def format_update(value: str) -> str:
     """Return the label for a kind of room update."""
     labels = {
-        RoomNotificationKind.INVITED: _("you are invited"),
-        RoomNotificationKind.REMOVED: _("you are not in it any more"),
-        RoomNotificationKind.PROPOSED: _("a new proposal"),
-        RoomNotificationKind.SIGNED: _("the goal is signed by all"),
-        RoomNotificationKind.PROMISED: _("a promise for you"),
-        RoomNotificationKind.TASK: _("a task for you"),
-        RoomNotificationKind.ISSUE: _("something is wrong"),
-        RoomNotificationKind.ORDER: _("an order"),
+        RoomNotificationKind.INVITED: _("you were invited"),
+        RoomNotificationKind.REMOVED: _("you were removed"),
+        RoomNotificationKind.PROPOSED: _("new proposal"),
+        RoomNotificationKind.SIGNED: _("everyone has signed the goal"),
+        RoomNotificationKind.PROMISED: _("new commitment for you"),
+        RoomNotificationKind.TASK: _("new task for you"),
+        RoomNotificationKind.ISSUE: _("issue reported"),
+        RoomNotificationKind.ORDER: _("new order"),
         RoomNotificationKind.CHAT: _("new messages"),
-        RoomNotificationKind.CLOSED: _("the buyer has closed it"),
-        RoomNotificationKind.TESTIMONIAL: _("the buyer vouches for you"),
-        RoomNotificationKind.DUE: _("something is due"),
-        RoomNotificationKind.EXPIRING: _("something runs out soon"),
-        RoomNotificationKind.LINK: _("a new private link"),
+        RoomNotificationKind.CLOSED: _("closed by the buyer"),
+        RoomNotificationKind.TESTIMONIAL: _("new testimonial from the buyer"),
+        RoomNotificationKind.DUE: _("an item is due"),
+        RoomNotificationKind.EXPIRING: _("an item expires soon"),
+        RoomNotificationKind.LINK: _("new private link"),
     }
     return labels.get(RoomNotificationKind(value), value)
 

@@ -57,8 +57,8 @@ def _format_round(kind: str, names: str) -> str:
         "scores": _("Points"),
         "runoff": _("Preferred by"),
         "first": _("First choices"),
-        "surplus": _("Surplus of {names} passed on", names=names),
-        "excluded": _("{names} excluded", names=names),
+        "surplus": _("Surplus of {names} transferred", names=names),
+        "excluded": _("{names} eliminated", names=names),
     }
     return labels.get(kind, kind)
 

@@ -37,12 +37,12 @@ def format_unavailable_reason(line: Json) -> str:
     """Explain why a cart line cannot be supplied as requested."""
     quantity = i18n.format_integer(line["packs"])
     labels = {
-        quotes.UNKNOWN_SKU: _("Not for sale any more"),
-        quotes.NO_PRICE: _("The price is on request: ask the shop"),
+        quotes.UNKNOWN_SKU: _("No longer available"),
+        quotes.NO_PRICE: _("Price on request: contact the seller"),
         quotes.SOLD_OUT: _("Sold out"),
         quotes.LIMITED_STOCK: _("Only {number} left", number=quantity),
-        quotes.MINIMUM_QUANTITY: _("Sold from {number} on", number=quantity),
-        quotes.OTHER_CURRENCY: _("Sold in another currency: order it by itself"),
+        quotes.MINIMUM_QUANTITY: _("Minimum order: {number}", number=quantity),
+        quotes.OTHER_CURRENCY: _("Sold in a different currency: order it separately"),
     }
     return labels.get(line["lacks"], str(line["lacks"]))
 
@@ -55,7 +55,7 @@ def format_unit(unit: str) -> str:
 def format_discount(text: str) -> str:
     """Translate a price tier label. A seller's own discount text is returned unchanged."""
     match = _PRICE_TIER_LABEL.fullmatch(text)
-    return _("less from {number} on", number=i18n.format_integer(int(match[1]))) if match else text
+    return _("discount on {number} or more", number=i18n.format_integer(int(match[1]))) if match else text
 
 
 def get_buyer_status(order: Json) -> BuyerOrderStatus:
@@ -63,30 +63,39 @@ def get_buyer_status(order: Json) -> BuyerOrderStatus:
     seller_name = order["member_name"]
     if order["status"] in ("asked", "ordered") and any(message["tries"] for message in order["outgoing"]):
         return BuyerOrderStatus(
-            _("waits for the shop"),
+            _("waiting for the seller"),
             STYLE_WARNING,
-            _("The shop's node is away. Your order goes there by itself as soon as it is back."),
+            _(
+                "The seller is currently offline. Your order will be delivered to them automatically when they "
+                "are back."
+            ),
         )
     if order["waits_for_others"]:
         return BuyerOrderStatus(
-            _("waits"), STYLE_NEUTRAL, _("It is ordered by itself as soon as all other shops have said yes.")
+            _("waits"),
+            STYLE_NEUTRAL,
+            _("This order will be placed automatically once all other sellers have confirmed."),
         )
     is_pickup = bool(order["delivery"]) and order["delivery"]["way"] == "fetch"
     statuses = {
-        "asked": BuyerOrderStatus(_("asked"), STYLE_NEUTRAL, _("The shop works out the price. That takes a moment.")),
-        "quoted": BuyerOrderStatus(
-            _("your turn"), STYLE_ACTION, _("It is not quite as you saw it. Say whether you want it like this.")
+        "asked": BuyerOrderStatus(
+            _("asked"), STYLE_NEUTRAL, _("The seller is calculating the price. This takes a moment.")
         ),
-        "ordered": BuyerOrderStatus(_("ordered"), STYLE_NEUTRAL, _("The shop has your order and will say yes or no.")),
+        "quoted": BuyerOrderStatus(
+            _("action needed"), STYLE_ACTION, _("The order has changed since you saw it. Review and confirm it.")
+        ),
+        "ordered": BuyerOrderStatus(
+            _("ordered"), STYLE_NEUTRAL, _("The seller has received your order and will confirm or decline it.")
+        ),
         "accepted": BuyerOrderStatus(_("accepted"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=is_pickup)),
         "sent": _get_shipped_status(order),
-        "received": BuyerOrderStatus(_("received"), STYLE_SUCCESS, _("You have got everything.")),
-        "completed": BuyerOrderStatus(_("completed"), STYLE_SUCCESS, _("This order is finished.")),
+        "received": BuyerOrderStatus(_("received"), STYLE_SUCCESS, _("You have received all items.")),
+        "completed": BuyerOrderStatus(_("completed"), STYLE_SUCCESS, _("This order is complete.")),
         "refused": BuyerOrderStatus(
-            _("not possible"), STYLE_WARNING, _("{name} cannot sell you this now.", name=seller_name)
+            _("declined"), STYLE_WARNING, _("{name} cannot fulfill this order.", name=seller_name)
         ),
         "cancelled": BuyerOrderStatus(
-            _("called off"), STYLE_WARNING, _("Nothing will come, and there is nothing to pay.")
+            _("canceled"), STYLE_WARNING, _("Nothing will be shipped and there is nothing to pay.")
         ),
     }
     return statuses[order["status"]]
@@ -95,23 +104,23 @@ def get_buyer_status(order: Json) -> BuyerOrderStatus:
 def _get_shipped_status(order: Json) -> BuyerOrderStatus:
     """Return the status of an order that has shipped or is ready for pickup."""
     if not any(shipment["state"] == "ready" and not shipment["received"] for shipment in order["parcels"]):
-        return BuyerOrderStatus(_("on its way"), STYLE_SUCCESS, _("Everything is on its way to you."))
+        return BuyerOrderStatus(_("shipped"), STYLE_SUCCESS, _("All items are on their way to you."))
     if order["fetched_by"]:
         return BuyerOrderStatus(_("ready"), STYLE_SUCCESS, _describe_next_step(order, is_pickup=False))
-    return BuyerOrderStatus(_("ready"), STYLE_ACTION, _("You can fetch it now."))
+    return BuyerOrderStatus(_("ready"), STYLE_ACTION, _("Your order is ready for pickup."))
 
 
 def _describe_next_step(order: Json, *, is_pickup: bool) -> str:
     """Describe what happens next with an accepted order."""
     if order["fetched_by"] == order["member"]:
-        return _("{name} brings it to you.", name=order["member_name"])
+        return _("{name} will deliver it to you.", name=order["member_name"])
     if order["fetched_by"]:
-        return _("{name} fetches it there and brings it to you.", name=order["fetched_by_name"])
+        return _("{name} will pick it up and deliver it to you.", name=order["fetched_by_name"])
     if order["pickups"]:
-        return _("It is fetched from all shops and comes to you together.")
+        return _("Your items will be collected from all sellers and delivered together.")
     if is_pickup:
-        return _("The shop puts it together. Here you see when you can fetch it.")
-    return _("The shop puts it together and sends it.")
+        return _("Your order is being prepared. This page will show when it is ready for pickup.")
+    return _("Your order is being prepared for shipping.")
 
 
 # Add-to-cart forms

@@ -18,12 +18,12 @@ def format_entry_kind(kind: str) -> str:
     """Return the label for a kind of journal entry."""
     labels = {
         JournalEntryKind.FEE: _("Fee"),
-        JournalEntryKind.CONTRIBUTION: _("Gift"),
-        JournalEntryKind.REBATE: _("Rebate of a supplier"),
-        JournalEntryKind.SPENDING: _("Spending"),
-        JournalEntryKind.PATRONAGE_REFUND: _("Back to a member"),
-        JournalEntryKind.PAYMENT: _("A member's bill, paid"),
-        JournalEntryKind.PAYOUT: _("A member's bill, paid out"),
+        JournalEntryKind.CONTRIBUTION: _("Contribution"),
+        JournalEntryKind.REBATE: _("Supplier rebate"),
+        JournalEntryKind.SPENDING: _("Expense"),
+        JournalEntryKind.PATRONAGE_REFUND: _("Patronage refund"),
+        JournalEntryKind.PAYMENT: _("Statement payment"),
+        JournalEntryKind.PAYOUT: _("Statement payout"),
     }
     return labels[JournalEntryKind(kind)]
 

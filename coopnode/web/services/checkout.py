@@ -111,15 +111,15 @@ class CheckoutService:
         """Apply the guest checkout limits to opening a goal room or inviting a member."""
         await self._check_guest_limits(
             request,
-            "This node opens no goal rooms for guests. Other members' nodes do.",
-            "Many have asked from here within an hour. Come back later, and send it again.",
+            "Guests cannot open goal rooms on this site. Try another member's site.",
+            "Too many requests in the last hour. Try again later.",
         )
 
     def check_action_limit(self, guest: RoomGuestRow) -> None:
         """Rate limit a guest's goal room actions, across web pages and API."""
         now_ms = self._node.context.env.monotonic_ms()
         if self._action_limiter.acquire(f"{guest.room_id.hex()} {guest.seat}", now_ms).wait_ms:
-            raise NodeError("That was much at once. Wait a minute, and send it again.", status=429, problem="slow")
+            raise NodeError("Too many actions. Wait a minute and try again.", status=429, problem="slow")
 
     async def _is_within_limits(self, request: web.Request) -> bool:
         node = self._node
@@ -135,8 +135,8 @@ class CheckoutService:
     async def _check_checkout_limit(self, request: web.Request) -> None:
         await self._check_guest_limits(
             request,
-            "This node takes no orders of guests. Other members' nodes do.",
-            "Many orders have been sent from here within an hour. Come back later: your basket stays as it is.",
+            "This site does not accept guest orders. Try another member's site.",
+            "Too many orders were placed in the last hour. Try again later. Your cart has been kept.",
         )
 
     async def _check_guest_limits(self, request: web.Request, disabled_message: str, limit_message: str) -> None:

@@ -38,7 +38,7 @@ YEAR_S, HOUR_S = 365 * 86_400, 3_600
 IMAGE_CONTENT_TYPE = "image/webp"
 MAX_CONCURRENT_RESIZES = 2
 """Decoding takes tens of milliseconds of CPU time, and large images use a lot of memory."""
-NOT_FOUND_MESSAGE = "There is no such picture here."
+NOT_FOUND_MESSAGE = "Image not found."
 _HASH = re.compile(r"[0-9a-f]{64}")
 
 

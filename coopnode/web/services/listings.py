@@ -20,7 +20,7 @@ from coopnode.protocol.catalog.scope import ReplicaMode
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import Transaction
 
-UNREACHABLE_MESSAGE = "No node that keeps it could be reached now. Try again later."
+UNREACHABLE_MESSAGE = "No other site that has it can be reached right now. Try again later."
 
 
 async def is_partial_replica(node: NodeRuntime, cache: CatalogCache) -> bool:
@@ -68,9 +68,8 @@ async def fetch_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id
         listings = format_forwarded_listings(catalog, forwarded)
         if not listings:
             raise NotFoundError(
-                f"This member has no such article: the node of {catalog.get_member_name(forwarded.member_id)} "
-                "has proved it "
-                "by the member's signed catalogue."
+                "This seller does not offer this product (confirmed through "
+                f"{catalog.get_member_name(forwarded.member_id)})."
             )
         return listings[0] | describe_origin(node, catalog, forwarded, single=True)
 
@@ -123,7 +122,7 @@ async def _get_proved_rows(
         return _get_forwarded_rows(forwarded)
     rows = await node.read(lambda tx: RecordProver(tx).prove_listing(member_id, sku))
     if rows is None:
-        raise NotFoundError("Nothing is kept here that could prove whether this member has such an article.")
+        raise NotFoundError("This site has no data to verify whether the seller offers this product.")
     return rows
 
 
@@ -146,15 +145,17 @@ def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Jso
     if catalog.is_remote(member_id):
         if listing is None:
             raise NodeError(
-                f"This member's catalogue is not kept here. {UNREACHABLE_MESSAGE}", status=503, problem="elsewhere"
+                f"This seller's catalog is not stored on this site. {UNREACHABLE_MESSAGE}",
+                status=503,
+                problem="elsewhere",
             )
         # Without the note, data that is not replicated (such as stock) would look as if the seller never published it.
         return listing | {
             "passed_on": None,
-            "note": _("Only a part of this member's catalogue is kept here: this is it."),
+            "note": _("Only part of this seller's catalog is available here, so some details may be missing."),
         }
     if listing is None:
-        raise NotFoundError("This member has no such article, as far as is known here.")
+        raise NotFoundError("Product not found for this seller.")
     return listing
 
 
@@ -182,8 +183,8 @@ def _describe_replica(node: NodeRuntime) -> str:
     """Describe which catalogs this node stores."""
     name = node.context.config.name
     if node.context.scope.replica is ReplicaMode.LIGHT:
-        return _("The node of {name} keeps no other member's catalogue.", name=name)
-    return _("The node of {name} keeps only a part of the catalogues.", name=name)
+        return _("The site of {name} does not store other sellers' catalogs.", name=name)
+    return _("The site of {name} stores only some of the catalogs.", name=name)
 
 
 def format_forwarded_listings(catalog: CatalogReader, forwarded: ForwardedResult) -> list[Json]:
@@ -206,22 +207,20 @@ def describe_origin(node: NodeRuntime, catalog: CatalogReader, forwarded: Forwar
     name = catalog.get_member_name(forwarded.member_id)
     if not single:
         explanation = _(
-            "These results come from the node of {name}, and each record was checked here against what its seller has "
-            "signed. That nothing is missing cannot be proved.",
+            "These results were provided by {name}. Each one was verified against the seller's own data, but "
+            "the list may be incomplete.",
             name=name,
         )
     else:
         explanation = _(
-            "This article comes from the node of {name}, and it was checked here against what its seller has signed.",
+            "This product was provided by {name} and verified against the seller's own data.",
             name=name,
         )
     note = f"{_describe_replica(node)} {explanation}"
     if forwarded.stale_count:
-        note += " " + _(
-            "{number} of what is shown is older than the seller's latest word.", number=forwarded.stale_count
-        )
+        note += " " + _("{number} of the results may be out of date.", number=forwarded.stale_count)
     if forwarded.rejections:
-        note += " " + _("{number} could not be proved and is left out.", number=len(forwarded.rejections))
+        note += " " + _("{number} could not be verified and had to be left out.", number=len(forwarded.rejections))
     return {
         "passed_on": {
             "member": forwarded.member_id.hex(),

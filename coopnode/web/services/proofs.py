@@ -61,7 +61,7 @@ class ProofService:
             testimonials.find_testimonial, self._node.context, member_id, key.lower().encode()
         )
         if testimonial is None:
-            raise NotFoundError("This member shows no such reference, as far as is known here.")
+            raise NotFoundError("Testimonial not found for this member.")
         return room_testimonial.encode_testimonial_proof(
             testimonial.signed.to_bytes(),
             await self.get_state_proof(membership, MEMBER_PREFIX + get_party_member_id(testimonial.buyer)),

@@ -30,7 +30,7 @@ from coopnode.storage import Transaction
 from coopnode.web.services import listings as services_listings
 
 ROWS_PER_LISTING = 2
-NO_OFFERS_MESSAGE = "Nobody sells this now, as far as is known here."
+NO_OFFERS_MESSAGE = "This product is not currently available from any seller."
 MAX_OFFERS_PER_PRODUCT = 6
 """Offers per product in a result page. A request for a single product returns all of them."""
 

@@ -34,6 +34,6 @@ async def add_road_distances(task: TripProblem, server: str) -> TripProblem:
             table = distances.parse_osrm_table(await response.read(), len(task.points))
     except (aiohttp.ClientError, TimeoutError, TravelMatrixError) as error:
         # Log neither request nor response: they contain the buyer's location.
-        log.warning("the route server was of no use (%s): ways are estimated", type(error).__name__)
+        log.warning("Routing server failed (%s); using estimated distances", type(error).__name__)
         return task
     return task.with_road_distances(table)

@@ -249,7 +249,7 @@ def _parse_item(text: str, quantity: int | None = None) -> CartItem:
 def _parse_quantity(text: str) -> int:
     digits = text.strip()
     if not (digits.isascii() and digits.isdigit() and len(digits) < 10):
-        raise InvalidInputError(_("Write how many you want as a whole number, such as 3."))
+        raise InvalidInputError(_("Enter the quantity as a whole number, such as 3."))
     return int(digits)
 
 
@@ -264,16 +264,16 @@ def _parse_orders(text: str) -> tuple[SellerOrderInput, ...]:
         return _ORDERS_DECODER.decode(text)
     except (msgspec.DecodeError, RecursionError):
         raise InvalidInputError(
-            _("Nothing was ordered: this page was damaged on its way. Open the basket again.")
+            _("The form was invalid and nothing was ordered. Open your cart and try again.")
         ) from None
 
 
 def _parse_customer(form: Mapping[str, str], country: str) -> dict[str, Any]:
     """Parse the customer details. Raises InvalidInputError if a required field is empty."""
     for name, message in (
-        ("name", _("Say who buys: your name is missing.")),
-        ("address", _("The shops need your address to send something.")),
-        ("city", _("The shops need your town to send something.")),
+        ("name", _("Enter your name.")),
+        ("address", _("Enter your shipping address.")),
+        ("city", _("Enter your city.")),
     ):
         if name in form and not form[name] and (name == "name" or "fetches" not in form):
             raise InvalidInputError(message)

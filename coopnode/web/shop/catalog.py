@@ -137,7 +137,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
             offers = get_search_service().find_offers(tx, number, query) if 0 <= number < 2**64 else ()
             listings = _load_listings(catalog, ((offer.member_id, offer.sku) for offer in offers))
             if not listings:
-                raise NotFoundError("Nobody sells this now.")
+                raise NotFoundError("This product is no longer available.")
             distances = {offer.member_id.hex(): offer.distance_m for offer in offers}
             return {
                 "note": services_listings.get_partial_replica_note(node, catalog),

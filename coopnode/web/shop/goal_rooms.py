@@ -67,7 +67,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             title, goal = goal_room_forms.parse_new_room(form)
             invitees = goal_room_forms.parse_invitees(form)
             if not 0 < len(invitees) <= goal_room_forms.MAX_INITIAL_INVITEES:
-                raise InvalidInputError(_("Choose at least one member to ask, and at most 8."))
+                raise InvalidInputError(_("Select between 1 and 8 members."))
             await checkout.check_room_limit(request)
 
             def open_room(tx: Transaction) -> tuple[Json, PostCommit]:

@@ -85,7 +85,7 @@ def build_document_context(document: OrderDocument) -> Json:
 
 def get_net_unit_price(row: DocumentLine) -> int:
     """Return the unit price excluding tax, rounded to whole minor units."""
-    assert row.amounts is not None, "only what has a price is asked for"
+    assert row.amounts is not None, "only called for priced rows"
     return int(row.amounts.price_minor.to_integral_value(ROUND_HALF_UP))
 
 

@@ -62,10 +62,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         member_id = parse_member_id(request.match_info["member"])
         membership = node.context.membership
         if membership is not None and member_id not in membership.roster.members:
-            raise NotFoundError("There is no such member in this co-op, as far as is known here.")
+            raise NotFoundError("Member not found in this co-op.")
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            assert membership is not None, "without a co-op nothing is read"
+            assert membership is not None, "pages are not built without a co-op"
             return {
                 "one": catalog.get_member(member_id),
                 **testimonials.serialize_member_testimonials(tx, node.context, catalog, member_id),

@@ -138,7 +138,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         """Erase a guest's personal data."""
         csrf.check_origin(request, node.context.config.public_url)
         access_token = request.match_info["link"]
-        message = _("Please erase my name and address as soon as the law lets you.")
+        message = _("Please delete my name and address as soon as the law allows.")
         await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token, message))
         return mark_no_store(see_other("/basket/erased"))
 
@@ -260,13 +260,13 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
     """Parse the buyer's form into an event kind and its data. Raises InvalidInputError."""
     name = form.get("step", "")
     if name not in BUYER_EVENT_KINDS:
-        raise InvalidInputError(_("Nothing was changed: this page was damaged on its way. Open it again."))
+        raise InvalidInputError(_("The form was invalid and nothing was changed. Reload the page and try again."))
     kind, text = OrderEventKind(name), form.get("text", "").replace("\r\n", "\n").strip()
     if kind is OrderEventKind.PLACE_ORDER:
         number, _unused, minor = form.get("delivery", "").partition(":")
         return kind, {"delivery": _parse_int(number), "total_minor": _parse_int(minor), "quote": form.get("quote", "")}
     if kind in (OrderEventKind.COMMENT, OrderEventKind.DISPUTE) and not text:
-        raise InvalidInputError(_("Write what you want to say."))
+        raise InvalidInputError(_("Enter a message."))
     data: dict[str, Any] = {}
     if text:
         data["why" if kind in (OrderEventKind.CANCEL, OrderEventKind.REQUEST_RETURN) else "text"] = (
@@ -280,7 +280,7 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
         ]
         data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
         if not data["lines"] or not text:
-            raise InvalidInputError(_("Say how many you give back, and why."))
+            raise InvalidInputError(_("Enter the quantity to return and a reason."))
     if kind is OrderEventKind.RECEIVE and form.get("parcel"):
         data["parcel"] = _parse_int(form["parcel"])
     return kind, data
@@ -294,5 +294,5 @@ def _is_line_field(name: str) -> bool:
 def _parse_int(text: str) -> int:
     digits = text.strip()
     if not (digits.isascii() and digits.isdigit() and len(digits) <= 15):
-        raise InvalidInputError(_("Write how many you want as a whole number, such as 3."))
+        raise InvalidInputError(_("Enter the quantity as a whole number, such as 3."))
     return int(digits)

@@ -51,7 +51,7 @@ async def set_language(request: web.Request) -> web.Response:
     """Store the visitor's language in a cookie and redirect to `to`."""
     language = request.match_info["language"]
     if language not in i18n.LANGUAGES:
-        raise NotFoundError("These pages are not there in this language.")
+        raise NotFoundError("This language is not available.")
     next_path = request.query.get("to", "/")
     # Prevent open redirects: "//" and "/\" start a URL on another host.
     if not next_path.startswith("/") or next_path[1:2] in ("/", "\\"):

@@ -140,11 +140,11 @@ class SearchParams:
         """Return the sort options. Price sorting is omitted if there is no `currency`."""
         current = self._params.get("sort", SearchSort.RELEVANCE)
         labels = {
-            SearchSort.RELEVANCE: _("Best match") if self.text else _("Draw of the day"),
+            SearchSort.RELEVANCE: _("Best match") if self.text else _("Featured"),
             SearchSort.PRICE: _("Price"),
-            SearchSort.UNIT_PRICE: _("Price per kg, l or piece"),
+            SearchSort.UNIT_PRICE: _("Unit price"),
             SearchSort.DISTANCE: _("Distance"),
-            SearchSort.FRESHNESS: _("Latest word"),
+            SearchSort.FRESHNESS: _("Recently updated"),
         }
         return [
             FilterLink(
@@ -175,8 +175,8 @@ class SearchParams:
             "brand": _("Brand"),
             "seller": _("Seller"),
             "price": _("Price"),
-            "stock": _("Stock"),
-            "criterion": _("Vouched for by members"),
+            "stock": _("Availability"),
+            "criterion": _("Verified by members"),
         }
         return FilterGroup(facet.name, titles[facet.name], choices)
 
@@ -189,7 +189,7 @@ class SearchParams:
                 return _("near you")
             return _("near {name}", name=get_name(value) if is_member_id(value) else value)
         if name == "within":
-            return _("up to {distance} away", distance=filters.format_distance(int(value) * 1_000))
+            return _("within {distance}", distance=filters.format_distance(int(value) * 1_000))
         if name == "seller":
             return get_name(value)
         if name == "stock":
@@ -209,7 +209,7 @@ def is_member_id(text: str) -> bool:
 
 
 def _invalid_url_error() -> InvalidInputError:
-    return InvalidInputError("This address is damaged. Search anew.")
+    return InvalidInputError("This search link is invalid. Start a new search.")
 
 
 def _parse_price_range(text: str) -> tuple[int | None, int | None]:
@@ -225,7 +225,7 @@ def _parse_price_range(text: str) -> tuple[int | None, int | None]:
 
 def _format_price_range(low: int | None, high: int | None, currency: str) -> str:
     if high is None:
-        return _("{price} and more", price=filters.format_money(low or 0, currency))
+        return _("{price} and up", price=filters.format_money(low or 0, currency))
     if not low:
         return _("up to {price}", price=filters.format_money(high + 1, currency))
     return _("{low} to {high}", low=filters.format_money(low, currency), high=filters.format_money(high + 1, currency))

@@ -127,7 +127,7 @@ def parse_list_form(form: MultiForm) -> ShoppingList:
     if "file" in form:
         shopping_list = replace(shopping_list, text=_get_text(form, "file"))
     if not shopping_list.text.strip():
-        raise InvalidInputError(_("Write down what you need, one thing a line."))
+        raise InvalidInputError(_("Enter the items you need, one per line."))
     for index, line in enumerate(shopping_list.parse_lines()):
         if shown := _get_product_numbers(form, f"shown{index}"):
             selected = _get_product_numbers(form, f"take{index}")

@@ -74,7 +74,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         def build(tx: Transaction) -> list[str]:
             catalog = CatalogReader(tx, node.context, cache)
             if shard not in _get_shards(catalog.get_member(member_id)):
-                raise NotFoundError("There is no such part of the sitemap (any more).")
+                raise NotFoundError("This sitemap does not exist.")
             prefix = "" if shard == "all" else shard
             skus = catalog.list_skus_by_hash_prefix(member_id, prefix)
             return [
@@ -89,7 +89,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
         name, site_url = require_coop(node).roster.name, escape(get_site_url(node))
         body = [
             f"<ShortName>{escape(name[:16])}</ShortName>",
-            f"<Description>What the members of {escape(name)} sell</Description>",
+            f"<Description>Products from the members of {escape(name)}</Description>",
             "<InputEncoding>UTF-8</InputEncoding>",
             f'<Image type="image/svg+xml">{site_url}/static/icon.svg</Image>',
             f'<Url type="text/html" template="{site_url}/?q={{searchTerms}}"/>',

@@ -117,7 +117,7 @@ async def _serve_theme_css(request: web.Request) -> web.Response:
     """Return the stylesheet for a storefront's accent color."""
     text = request.match_info["colour"]
     if _HEX_COLOR.fullmatch(text) is None:
-        raise NotFoundError("There is no such colour.")
+        raise NotFoundError("Invalid color.")
     headers = {"Cache-Control": "public, max-age=86400"}
     return web.Response(text=colors.build_theme_css(int(text, 16)), content_type="text/css", headers=headers)
 

@@ -90,7 +90,7 @@ class TripForm:
         text = self[name]
         location = resolve_location(catalog, text) if text else None
         if text and location is None:
-            message = "No member says that it is in “{place}”. Type another town, or two numbers as maps show them."
+            message = "No member is located in “{place}”. Enter another town or coordinates."
             raise InvalidInputError(_(message, place=text))
         return location
 
@@ -99,7 +99,7 @@ class TripForm:
         if not text:
             return None
         if not (text.isascii() and text.isdigit() and len(text) < 9 and 0 < int(text) <= _MAX_LIMITS[name]):
-            raise InvalidInputError(_("Write limits as whole numbers, such as 3."))
+            raise InvalidInputError(_("Enter limits as whole numbers, such as 3."))
         return int(text)
 
 

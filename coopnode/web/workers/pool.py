@@ -165,7 +165,7 @@ class WorkerPool:
             async with worker.client.get(url, headers=headers, allow_redirects=False) as upstream:
                 body = await upstream.read()
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            log.warning("a worker did not answer: %r", error)
+            log.warning("Worker did not respond: %r", error)
             return None
         finally:
             worker.in_flight -= 1
@@ -194,8 +194,8 @@ class WorkerPool:
             try:
                 await self._run_worker(index)
             except OSError as error:
-                log.warning("worker %d could not be started: %s", index, error)
-            log.warning("worker %d has ended and is started again", index)
+                log.warning("Could not start worker %d: %s", index, error)
+            log.warning("Worker %d exited; restarting", index)
             await asyncio.sleep(RESTART_DELAY_S)
 
     async def _run_worker(self, index: int) -> None:

@@ -78,10 +78,12 @@ class NodeProxy:
         """Forward a request to the node. Raises NodeError if it is unreachable."""
         assert self._client is not None
         if request.headers.get(hdrs.UPGRADE, "").lower() == "websocket":
-            raise NodeError("Members' nodes call the node itself, not its workers.", status=421, problem="misdirected")
+            raise NodeError(
+                "Peers must connect to the node itself, not to its workers.", status=421, problem="misdirected"
+            )
         if any(WORKER_VIA in line for line in request.headers.getall(hdrs.VIA, ())):
             raise NodeError(
-                "This request has come back to a worker: `--node` leads to the workers, not to the node.",
+                "Proxy loop detected: `--node` points to the workers instead of the node.",
                 status=508,
                 problem="loop",
             )
@@ -104,7 +106,7 @@ class NodeProxy:
                 return await stream_upstream_response(request, upstream, headers)
         except (aiohttp.ClientConnectionError, TimeoutError) as error:
             raise NodeError(
-                "Searching works, and this does not at the moment: the shop's own node is away. Try again in a minute.",
+                "This feature is temporarily unavailable, but you can still search. Try again in a minute.",
                 status=503,
                 problem="node_away",
             ) from error

@@ -67,7 +67,7 @@ class RemoteWorker:
             info, self._nonce = self.store.read(_read_worker_info)
             url = node_url or info["url"]
             if not node_url and url.startswith(("http://0.0.0.0:", "http://[::]:")):
-                raise NodeError("Say where this worker reaches its node: `--node http://HOST:8420`.")
+                raise NodeError("Specify how this worker reaches its node: `--node http://HOST:8420`.")
             _discard_foreign_index(data_dir, self._nonce)
             keys = MemberKeys(b"", b"", tuple(info["log"]), info["claim"] or None)
             context = NodeContext(
@@ -108,7 +108,7 @@ class RemoteWorker:
                 await asyncio.sleep(RETRY_DELAY_S)
                 continue
             if self.database_error:
-                log.info("the database answers again")
+                log.info("Database connection restored")
             self.database_error = ""
             if notified:
                 self.store.version += 1  # invalidates the response cache
@@ -124,13 +124,15 @@ class RemoteWorker:
     @property
     def unready_reasons(self) -> list[str]:
         """Why this worker cannot serve requests itself; empty if it can."""
-        reasons = ["The PostgreSQL database of the node does not answer."] if self.database_error else []
+        reasons = ["The node's PostgreSQL database is not responding."] if self.database_error else []
         return reasons if self.node.indexer.is_ready else [*reasons, "The search index is being built."]
 
     def _poll_changes(self, tx: Transaction) -> tuple[list[StreamChange], bool]:
         check_version(tx.connection)
         if tx.meta.get(NONCE_META_KEY) != self._nonce:
-            raise NodeError("The database is that of another node now, or an older one. Start this worker anew.")
+            raise NodeError(
+                "The database was replaced by an older copy or belongs to another node. Restart this worker."
+            )
         membership = self.node.context.membership
         has_new_block = bool(tx.blocks.list_after(-1 if membership is None else membership.roster.slot, 1))
         return self._trail.poll(tx), has_new_block
@@ -218,7 +220,7 @@ def _create_fallback_middleware(worker: RemoteWorker) -> Middleware:
             try:
                 return await handler(request)
             except (StorageError, CorruptIndexError) as error:
-                log.warning("the node answers instead: %s", error)
+                log.warning("Falling back to the node: %s", error)
         return await worker.proxy.forward(request)
 
     return serve_or_proxy
@@ -228,8 +230,8 @@ def _read_worker_info(tx: Transaction) -> tuple[dict[str, Any], bytes]:
     info = tx.meta.get(WORKER_INFO_META_KEY)
     if info is None:
         raise NodeError(
-            "The node of this database has left no word for workers. Start it once with this version and "
-            '`replica = "full"`: `coopnode run`.'
+            "The node has not published its worker settings to this database. Run `coopnode run` once with "
+            'this version and `replica = "full"`.'
         )
     return cast(dict[str, Any], unpack(info)), tx.meta.get(NONCE_META_KEY) or b""
 

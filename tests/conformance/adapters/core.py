@@ -146,7 +146,7 @@ def op_chunk(inputs: VectorInput) -> VectorOutput:
     chunk = chunks.decode_chunk(unhex(inputs["data"]), inputs["prefix"])
     summary = trie.summarize_entries(chunk.entries, len(inputs["prefix"]))
     if inputs.get("expected") not in (None, summary.hash.hex()):
-        raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "another hash was expected")
+        raise ProtocolError(RejectionReason.CHUNK_MISMATCH, "the chunk hash does not match the expected hash")
     return summary_to_json(summary)
 
 
@@ -157,7 +157,7 @@ def op_operations(inputs: VectorInput) -> VectorOutput:
     if "head" in inputs:
         parsed = head.decode_head(unhex(inputs["head"]))
         if (summary.root, summary.count, summary.size) != (parsed.ops_root, parsed.ops_count, parsed.ops_bytes):
-            raise ProtocolError(RejectionReason.OPS_MISMATCH, "the operations are not those of the head")
+            raise ProtocolError(RejectionReason.OPS_MISMATCH, "the deltas do not match the head")
     return {"root": summary.root.hex(), "count": summary.count, "size": summary.size}
 
 

@@ -23,7 +23,7 @@ def labeled_extract(suite: bytes, salt: bytes, label: bytes, secret: bytes) -> b
 
 
 def labeled_expand(suite: bytes, key: bytes, label: bytes, info: bytes, length: int) -> bytes:
-    assert length <= hashlib.sha256().digest_size, "one block is all that is needed here"
+    assert length <= hashlib.sha256().digest_size, "only single-block output is supported"
     labeled = length.to_bytes(2, "big") + b"HPKE-v1" + suite + label + info
     return hmac.digest(key, labeled + b"\x01", "sha256")[:length]
 

@@ -33,7 +33,7 @@ def run_script(script: str, backend: str, *arguments: str, stdin: str = "") -> A
     """Run a script under Node.js and return its parsed JSON output."""
     node = shutil.which("node")
     if node is None:
-        pytest.skip("the page for buyers is JavaScript: install Node.js (Debian: apt install nodejs)")
+        pytest.skip("the verifier needs Node.js (Debian: apt install nodejs)")
     command = [node, str(HERE / script), backend, *arguments]
     process = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=120, check=False)
     assert process.returncode == 0, process.stderr

@@ -82,10 +82,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
         prog="python -m tests.faults.consensus", description=(__doc__ or "").split("\n", 1)[0]
     )
     parser.add_argument("--runs", type=int, default=100_000)
-    parser.add_argument("--seed", type=int, default=0, help="of the first run; each next one has the next seed")
-    parser.add_argument("--tellers", type=int, help="always so many, instead of 1 to 13")
-    parser.add_argument("--trace", action="store_true", help="play one run and tell what happens")
-    parser.add_argument("--json", action="store_true", help="write the figures as JSON")
+    parser.add_argument("--seed", type=int, default=0, help="seed of the first run; incremented for each run")
+    parser.add_argument("--tellers", type=int, help="fixed number of tellers (default: random, 1 to 13)")
+    parser.add_argument("--trace", action="store_true", help="simulate one run and print its trace")
+    parser.add_argument("--json", action="store_true", help="print the statistics as JSON")
     options = parser.parse_args(arguments)
     config = RunConfig(options.tellers)
     if options.trace:
@@ -108,11 +108,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
             json.dumps({"seconds": round(seconds, 1), "tellers": rows, "broken": seeds, "twins": detections}, indent=2)
         )
     else:
-        print(f"{options.runs} runs in {seconds:.0f} s of processor time")
+        print(f"{options.runs} runs in {seconds:.0f} s of CPU time")
         for tellers, row in rows.items():
             print(f"{tellers:>3} tellers: " + ", ".join(f"{name} {value}" for name, value in row.items()))
         for name, result in mutant_results.items():
-            print(f"  twin: {name}: " + ("NOT FOUND" if result is None else f"seed {result.seed}, {result.violation}"))
+            print(
+                f"  mutant: {name}: "
+                + ("NOT DETECTED" if result is None else f"seed {result.seed}, {result.violation}")
+            )
     for result in violations[:MAX_TRACES_SHOWN]:
         print_trace(result.seed, config, sys.stderr)
     return 1 if violations or missed else 0
@@ -124,7 +127,7 @@ def print_trace(seed: int, config: RunConfig, out: TextIO) -> int:
     result = simulate_run(seed, config, trace)
     tellers = f" --tellers {config.tellers}" if config.tellers else ""
     print(f"── python -m tests.faults.consensus --trace --seed {seed}{tellers} ──", file=out)
-    print(f"{result.tellers} tellers, {result.byzantine_count} of them liars", file=out)
+    print(f"{result.tellers} tellers, {result.byzantine_count} Byzantine", file=out)
     print("\n".join(trace), file=out)
     return 1 if result.violation else 0
 

@@ -65,7 +65,7 @@ def _partition_network(cluster: ConsensusCluster) -> list[list[HonestMember]]:
             groups[member.number] = half
         if cluster.oracle.trace is not None:
             description = " | ".join(" ".join(str(member.number) for member in half) for half in halves)
-            cluster.oracle.log(f"members hear each other as {description}")
+            cluster.oracle.log(f"network partition: {description}")
     return groups
 
 
@@ -82,7 +82,7 @@ def _crash_members(cluster: ConsensusCluster, snapshots: list[tuple[HonestMember
         member, snapshot = snapshots[int(rng.random() * len(snapshots))]
         if _can_restore(cluster, member):
             if oracle.trace is not None:
-                oracle.log(f"{member.name.decode()} is restored from an old disk")
+                oracle.log(f"{member.name.decode()} is restored from an old snapshot")
             member.restore(snapshot)
 
 

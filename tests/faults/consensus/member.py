@@ -189,7 +189,7 @@ class HonestMember:
                 block = oracle.blocks[certificate.block_ids[-1]]
                 if block.height != self.height + len(certificate.block_ids):
                     raise InvariantViolationError(
-                        f"unproved: {self.name.decode()} takes {format_block(block)} for official"
+                        f"unproved: {self.name.decode()} considers {format_block(block)} finalized"
                     )
                 self._advance_to(block.height)
             elif agreement.can_propose(self.timer_ms, is_pending=is_pending):

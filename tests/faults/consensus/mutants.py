@@ -153,7 +153,7 @@ class ConsensusMutant:
 def _make_quorum_mutant(tellers: int, runs: int) -> ConsensusMutant:
     byzantine_count = 2 * quorum_size(tellers) - tellers
     config = RunConfig(tellers, byzantine_count, restore_rate=0, teller_change_rate=0, poll_rate=0, is_split=True)
-    return ConsensusMutant(f"{byzantine_count} liars among {tellers}", "conflict", config, runs)
+    return ConsensusMutant(f"{byzantine_count} Byzantine of {tellers}", "conflict", config, runs)
 
 
 def _make_rule_mutant(
@@ -184,9 +184,9 @@ RULE_MUTANTS = (
     _make_rule_mutant("skips after final", "conflict", 2_000, agreement=SkipsAfterFinal),
     _make_rule_mutant("final after skip", "conflict", 500, agreement=FinalAfterSkip),
     _make_rule_mutant("accepts twice", "conflict", 2_000, agreement=AcceptsTwice),
-    _make_rule_mutant("leaves out a page", "conflict", 1_000, agreement=IgnoresSlotGaps),
+    _make_rule_mutant("omits a block", "conflict", 1_000, agreement=IgnoresSlotGaps),
     _make_rule_mutant(
-        "works on after a change of tellers",
+        "continues after a change of tellers",
         "forgotten",
         500,
         replace(NO_POLL, teller_change_rate=1),
@@ -195,35 +195,44 @@ RULE_MUTANTS = (
     _make_rule_mutant(
         "counts the votes of earlier tellers", "stuck", 500, replace(NO_POLL, teller_change_rate=1), has_epochs=False
     ),
-    _make_rule_mutant("forgets its votes in a crash", "conflict", 4_000, keeps_votes=False),
+    _make_rule_mutant("loses its votes in a crash", "conflict", 4_000, keeps_votes=False),
     _make_rule_mutant(
-        "forgets in a crash why it voted", "stuck", 40_000, replace(NO_POLL, restore_rate=0), keeps_grounds=False
+        "loses vote justifications in a crash", "stuck", 40_000, replace(NO_POLL, restore_rate=0), keeps_grounds=False
     ),
     _make_rule_mutant(
-        "votes at once after a restore", "conflict", 3_000, replace(NO_POLL, restore_rate=1), is_silent=False
+        "votes immediately after a restore", "conflict", 3_000, replace(NO_POLL, restore_rate=1), is_silent=False
     ),
-    _make_rule_mutant("signs final only for what it accepted", "stuck", 2_000, agreement=NeedsOwnAccept),
+    _make_rule_mutant("votes final only for blocks it accepted", "stuck", 2_000, agreement=NeedsOwnAccept),
 )
 
 COUNTING_MUTANTS = (
     _make_counting_mutant(
-        "one list is enough for a ballot", "late", 1_000, choose=_patch_selection("support_needed", lambda tellers: 1)
+        "one list is enough for a ballot",
+        "late",
+        1_000,
+        choose=_patch_selection("support_threshold", lambda tellers: 1),
     ),
     _make_counting_mutant(
-        "every list must have a ballot", "lost", 500, choose=_patch_selection("support_needed", quorum_size)
+        "every list must have a ballot", "lost", 500, choose=_patch_selection("support_threshold", quorum_size)
     ),
     _make_counting_mutant(
-        "higher numbers support a ballot", "late", 5_000, choose=_patch_selection("_supporting", _support_by_revision)
+        "higher revisions support a ballot",
+        "late",
+        5_000,
+        choose=_patch_selection("_get_supporting_ballots", _support_by_revision),
     ),
     _make_counting_mutant(
-        "only itself supports a ballot", "lost", 500, choose=_patch_selection("_supporting", _support_self_only)
+        "a ballot supports only itself",
+        "lost",
+        500,
+        choose=_patch_selection("_get_supporting_ballots", _support_self_only),
     ),
-    _make_counting_mutant("voters name no earlier ballots", "lost", 500, names_earlier=False),
+    _make_counting_mutant("voters reference no earlier ballots", "lost", 500, names_earlier=False),
     _make_counting_mutant("half of the lists are enough", "lost", 500, lists_needed=_get_weak_quorum),
-    _make_counting_mutant("tellers list what comes late", "late", 10_000, is_punctual=False),
-    _make_counting_mutant("liars may change their lists for ever", "stuck", 10_000, has_patience=True),
+    _make_counting_mutant("tellers list late ballots", "late", 10_000, is_punctual=False),
+    _make_counting_mutant("Byzantine tellers may change their lists forever", "stuck", 10_000, has_patience=True),
     _make_counting_mutant(
-        "restored tellers list what is lost", "stuck", 20_000, RunConfig(3, restore_rate=1), lists_again=False
+        "restored tellers list lost ballots", "stuck", 20_000, RunConfig(3, restore_rate=1), lists_again=False
     ),
 )
 """Incorrect ways to close a poll."""

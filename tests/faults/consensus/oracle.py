@@ -146,8 +146,8 @@ class ConsensusOracle:
         if self.trace is not None:
             numbers = [str(number) for number, work in enumerate(self.work_items, 1) if work_items & work.bit]
             self.log(
-                f"{leader.decode()} drafts {format_block(block)} for slot {slot} of epoch {epoch}, "
-                f"after {format_block(parent)}, with {'work ' + ', '.join(numbers) if numbers else 'nothing'}"
+                f"{leader.decode()} proposes {format_block(block)} for slot {slot} of epoch {epoch}, after "
+                f"{format_block(parent)}, with {'work ' + ', '.join(numbers) if numbers else 'nothing'}"
             )
         return block
 
@@ -160,7 +160,7 @@ class ConsensusOracle:
         """Record an honest teller's vote and return its bit. Raises InvariantViolationError on a conflict."""
         if self.trace is not None:
             block_id = "" if vote.block_id is None else vote.block_id.decode()
-            self.log(f"{vote.teller.decode()} says {vote.kind} in slot {vote.slot} of epoch {epoch} {block_id}")
+            self.log(f"{vote.teller.decode()} votes {vote.kind} in slot {vote.slot} of epoch {epoch} {block_id}")
         if vote.kind is VoteKind.FINAL:
             assert vote.block_id is not None
             block = self.blocks[vote.block_id]
@@ -180,8 +180,8 @@ class ConsensusOracle:
         if last.next_tellers is None or last.epoch != block.epoch:
             if last is not self.chain[-1]:
                 raise InvariantViolationError(
-                    f"conflict: {format_block(block)} and {format_block(self.chain[last.height + 1])} are official, "
-                    f"and both follow {format_block(last)}"
+                    f"conflict: {format_block(block)} and {format_block(self.chain[last.height + 1])} are both "
+                    f"finalized children of {format_block(last)}"
                 )
             while pending and (last.next_tellers is None or last.epoch != block.epoch):
                 last = pending.pop()
@@ -189,7 +189,7 @@ class ConsensusOracle:
         # The remaining blocks follow a change of tellers and are discarded.
         if any(leftover.work_items for leftover in pending):
             raise InvariantViolationError(
-                f"forgotten: {format_block(block)} is official with works, and follows a change of tellers"
+                f"forgotten: {format_block(block)} was finalized with work items after a change of tellers"
             )
 
     def _append(self, block: SimulatedBlock) -> None:
@@ -197,7 +197,7 @@ class ConsensusOracle:
         self.chain.append(block)
         self.in_chain.append(self.in_chain[-1] | block.bit)
         if self.trace is not None:
-            self.log(f"{format_block(block)} is official")
+            self.log(f"{format_block(block)} is finalized")
         if block.count is not None:
             assert self.poll is not None
             violation = self.poll.check_count(block.count, self.epochs[block.epoch].tellers)

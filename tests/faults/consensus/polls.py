@@ -152,7 +152,7 @@ class PollOracle:
     def check_count(self, count: SimulatedCount, tellers: Collection[int]) -> str:
         """Return the violation in a finalized count, starting with `late` or `lost`, or "" if it is valid."""
         if self._log is not None:
-            self._log(f"ballots {', '.join(_format_ballot_id(item.ballot_id) for item in count.counted)} count")
+            self._log(f"counted ballots: {', '.join(_format_ballot_id(item.ballot_id) for item in count.counted)}")
         honest = [self.boxes[number] for number in tellers if number in self.boxes]
         closed = sum(1 << box.number for box in honest)
         late = {ballot_id for ballot_id, before in self._closed_before.items() if not closed & ~before}
@@ -160,8 +160,8 @@ class PollOracle:
         for ballot in count.counted:
             if ballot.ballot_id in late:
                 return (
-                    f"late: ballot {_format_ballot_id(ballot.ballot_id)} counts, signed when all honest "
-                    "tellers had closed"
+                    f"late: ballot {_format_ballot_id(ballot.ballot_id)} was counted but signed after all "
+                    "honest tellers closed"
                 )
         timely_ballots = self.ballots
         for box in honest:
@@ -173,7 +173,7 @@ class PollOracle:
             self.timely += len(timely)
             if timely and orders.get(voter.name, (-1, 0)) < timely[-1].order:
                 number = _format_ballot_id(timely[-1].ballot_id)
-                return f"lost: ballot {number} does not count, and all honest tellers held it in time"
+                return f"lost: ballot {number} was not counted although all honest tellers held it in time"
         return ""
 
     def _allocate_bit(self) -> int:

@@ -52,7 +52,7 @@ def run_recovery_phase(cluster: ConsensusCluster) -> int | None:
             return None
         if elapsed_ms > MAX_RECOVERY_MS or slot > last_slot:
             raise InvariantViolationError(
-                f"stuck: {remaining.bit_count()} works are left, {slot - last_slot + MAX_RECOVERY_SLOTS} slots later"
+                f"stuck: {remaining.bit_count()} work items remain after {slot - last_slot + MAX_RECOVERY_SLOTS} slots"
             )
         hop += 1
         idle_hops = idle_hops + 1 if combined == before else 0

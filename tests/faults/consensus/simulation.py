@@ -41,7 +41,7 @@ def _check_evidence(cluster: ConsensusCluster) -> None:
             is_byzantine = oracle.byzantine_mask >> oracle.names.index(vote.teller) & 1
             if not is_byzantine and len(oracle.epochs[member.epoch].tellers) > 3:
                 raise InvariantViolationError(
-                    f"slander: {vote.teller.decode()} is honest, and there is evidence against it"
+                    f"false accusation: there is evidence against honest {vote.teller.decode()}"
                 )
 
 
@@ -54,7 +54,7 @@ def simulate_run(seed: int, config: RunConfig, trace: list[str] | None = None) -
     try:
         run_fault_phase(cluster)
         if trace is not None:
-            oracle.log("the trouble is over")
+            oracle.log("fault injection ended")
         recovery_ms = run_recovery_phase(cluster)
         _check_evidence(cluster)
     except InvariantViolationError as error:

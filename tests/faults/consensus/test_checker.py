@@ -37,8 +37,8 @@ def test_mutant_is_detected(mutant: ConsensusMutant) -> None:
 def test_trace_is_reproducible(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--trace", "--seed", "12"]) == 0
     output = capsys.readouterr().out
-    assert "says final" in output
-    assert "the trouble is over" in output
+    assert "votes final" in output
+    assert "fault injection ended" in output
     for hash_seed in ("1", "2"):
         command = [sys.executable, "-m", "tests.faults.consensus", "--trace", "--seed", "12"]
         env = {**os.environ, "PYTHONHASHSEED": hash_seed}

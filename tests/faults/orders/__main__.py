@@ -26,7 +26,7 @@ def main(args: list[str] | None = None, out: TextIO = sys.stdout) -> int:
     """Run the checker, print a report and return the exit code."""
     parser = argparse.ArgumentParser(prog="python -m tests.faults.orders")
     parser.add_argument("--steps", type=int, default=100_000)
-    parser.add_argument("--seed", type=int, default=0, help="another seed tries other things")
+    parser.add_argument("--seed", type=int, default=0, help="random seed")
     options = parser.parse_args(args)
     EVENT_COUNTS.clear()
     started_s, seed, failure = time.process_time(), options.seed * 1_000_000, None
@@ -55,7 +55,7 @@ def main(args: list[str] | None = None, out: TextIO = sys.stdout) -> int:
         remove_templates()
     for event, count in EVENT_COUNTS.most_common():
         out.write(f"{count:>10,}  {event}\n")
-    out.write(f"{time.process_time() - started_s:.0f} s of processor time\n")
+    out.write(f"{time.process_time() - started_s:.0f} s of CPU time\n")
     if failure is not None:
         out.write("\n".join([f"{type(failure).__name__}: {failure}", *getattr(failure, "__notes__", ())]) + "\n")
     return failure is not None

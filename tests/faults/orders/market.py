@@ -231,7 +231,7 @@ class SimulatedMarket:
         try:
             return self.net.run_operation(name, action, **arguments)
         except (InvalidInputError, NotFoundError, NodeError):
-            self.event_counts["refused to a person"] += 1
+            self.event_counts["action rejected"] += 1
             return None
 
     # Faults
@@ -258,7 +258,7 @@ class SimulatedMarket:
             data = data[:index] + bytes([data[index] ^ 1]) + data[index + 1 :]
         (verdict, _), *_ = self.post.receive(to, [data])
         if spoil and verdict in ("received", "kept"):
-            raise MarketInvariantError("a spoilt piece of mail was taken")
+            raise MarketInvariantError("a corrupted message was accepted")
 
     def fetch(self, name: str, relay: str) -> None:
         """Fetch the messages that a relay holds for a node."""
@@ -458,7 +458,7 @@ class SimulatedMarket:
                         f"{name} has {stock[sku]} of '{sku}' and sold {sold} of {self.supply[name, sku]}"
                     )
                 if reserved > stock[sku] and name not in self.lost_sale_shops | self.uncertain_stock_shops:
-                    raise MarketInvariantError(f"{name} keeps back {reserved} of '{sku}' and has {stock[sku]}")
+                    raise MarketInvariantError(f"{name} has reserved {reserved} of '{sku}' but has only {stock[sku]}")
 
     def settle(self) -> None:
         """Stop all faults, deliver all messages and check the final invariants."""
@@ -479,15 +479,13 @@ class SimulatedMarket:
         self.check()
         for name in self.names:
             if self.is_recovering(name):
-                raise MarketInvariantError(f"{name} has orders that it has not looked at")
+                raise MarketInvariantError(f"{name} has unprocessed orders")
             if waiting := self.net[name].context.database.read(lambda tables: tables.messages.list_unacknowledged()):
-                raise MarketInvariantError(f"letters of {name} do not arrive: {waiting[0].last_error}")
+                raise MarketInvariantError(f"{name} has undelivered messages: {waiting[0].last_error}")
         self._check_orders_agree()
         for shop_sku, quantity in self.count_sold().items():
             if quantity > self.physical[shop_sku]:
-                raise MarketInvariantError(
-                    f"{shop_sku} has sold {quantity} and never had more than {self.physical[shop_sku]}"
-                )
+                raise MarketInvariantError(f"{shop_sku} sold {quantity} but only ever had {self.physical[shop_sku]}")
 
     def is_idle(self) -> bool:
         """Return whether no node has anything left to send or process."""
@@ -512,12 +510,12 @@ class SimulatedMarket:
                 raise MarketInvariantError(f"{placed.seller} never answered {placed.thread_id.hex()}")
             if buyer_view.number:
                 if (placed.seller, buyer_view.number) in numbers:
-                    raise MarketInvariantError(f"{placed.seller} has given the number {buyer_view.number} twice")
+                    raise MarketInvariantError(f"{placed.seller} assigned order number {buyer_view.number} twice")
                 numbers.add((placed.seller, buyer_view.number))
         members = {shop.member_id: shop for shop in self.net.members.values()}
         for message_id, member_id in self.post.acknowledged:
             if members[member_id].context.database.read(_get_message, message_id) is None:
-                raise MarketInvariantError(f"the letter {message_id.hex()} was acknowledged, and is gone")
+                raise MarketInvariantError(f"acknowledged message {message_id.hex()} was lost")
 
 
 def _holds_relayed_messages(tables: Transaction, sender: bytes) -> bool:

@@ -78,7 +78,7 @@ class OrderFaultMachine(RuleBasedStateMachine):
 
     @rule(buyers=st.lists(SHOPS, min_size=2, max_size=3), seller=SHOPS)
     def compete_for_last_item(self, buyers: list[int], seller: int) -> None:
-        self._count_step("want the last one")
+        self._count_step("compete for last item")
         seller_name = self._get_shop_name(seller)
         for buyer in buyers:
             buyer_name = self._get_shop_name(buyer)
@@ -89,20 +89,20 @@ class OrderFaultMachine(RuleBasedStateMachine):
     @precondition(lambda self: self.market.orders)
     @rule(number=NUMBERS, step=st.sampled_from(BUYER_EVENTS), whole=st.booleans())
     def send_buyer_event(self, number: int, step: OrderEventKind, whole: bool) -> None:
-        self._count_step("buyer says")
+        self._count_step("buyer event")
         self.market.send_event(number, OrderSide.BUYER, step, whole=whole)
 
     @precondition(lambda self: self.market.orders)
     @rule(number=NUMBERS, step=st.sampled_from(SELLER_EVENTS), whole=st.booleans())
     def send_seller_event(self, number: int, step: OrderEventKind, whole: bool) -> None:
-        self._count_step("seller says")
+        self._count_step("seller event")
         self.market.send_event(number, OrderSide.SELLER, step, whole=whole)
 
     @precondition(lambda self: self.market.orders)
     @rule(numbers=st.lists(NUMBERS, min_size=1, max_size=4))
     def advance_orders(self, numbers: list[int]) -> None:
         for number in numbers:
-            self._count_step("go on")
+            self._count_step("advance order")
             self.market.advance_order(number)
             self.market.deliver(self._get_shop_name(number))
 
@@ -115,12 +115,12 @@ class OrderFaultMachine(RuleBasedStateMachine):
 
     @rule(shop=SHOPS, lost=st.sampled_from(["", "", "", "request", "answer"]))
     def deliver(self, shop: int, lost: str) -> None:
-        self._count_step(f"carry, {lost} lost" if lost else "carry")
+        self._count_step(f"deliver, {lost} lost" if lost else "carry")
         self.market.deliver(self._get_shop_name(shop), lost=lost)
 
     @rule()
     def deliver_all(self) -> None:
-        self._count_step("carry all")
+        self._count_step("deliver all")
         self.market.post.deliver_all()
 
     @rule(number=NUMBERS, spoil=st.booleans())
@@ -135,12 +135,12 @@ class OrderFaultMachine(RuleBasedStateMachine):
 
     @rule(shop=SHOPS)
     def toggle_connectivity(self, shop: int) -> None:
-        self._count_step("leave or return")
+        self._count_step("toggle connectivity")
         self.market.toggle_connectivity(self._get_shop_name(shop))
 
     @rule(minutes=st.sampled_from([0.1, 1, 1, 21, 25 * 60]))
     def tick(self, minutes: float) -> None:
-        self._count_step("time passes")
+        self._count_step("advance clock")
         self.market.tick(minutes)
 
     # Crashes and restores

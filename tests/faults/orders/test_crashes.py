@@ -74,7 +74,7 @@ def run_with_crash(monkeypatch: pytest.MonkeyPatch, crash_at: int, *, before_the
     return transactions
 
 
-@pytest.mark.parametrize("before_the_commit", [True, False], ids=["before the commit", "before anybody was told"])
+@pytest.mark.parametrize("before_the_commit", [True, False], ids=["before commit", "after commit"])
 def test_order_survives_crash_in_any_transaction(monkeypatch: pytest.MonkeyPatch, before_the_commit: bool) -> None:
     transactions = run_with_crash(monkeypatch, 0)
     assert transactions > 20

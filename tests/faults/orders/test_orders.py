@@ -37,7 +37,7 @@ def test_shops_agree_under_random_faults() -> None:
             phases=[Phase.generate],
         ),
     )
-    assert EVENT_COUNTS["ended accepted"] > 10, "a run without sales says nothing"
+    assert EVENT_COUNTS["ended accepted"] > 10, "too few sales for a meaningful run"
 
 
 def test_command_prints_statistics(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -81,7 +81,7 @@ def run_without_defense(directory: Path, defense: Defence) -> DefenseResult:
     started_s = time.monotonic()
     path = directory / defense.path
     source = path.read_text("utf-8")
-    assert source.count(defense.text) == 1, f"{defense.path}: the line has changed, name the new one"
+    assert source.count(defense.text) == 1, f"{defense.path}: the source line has changed; update the mutant"
     path.write_text(source.replace(defense.text, defense.off), "utf-8")
     try:
         failures = run_tests(directory, defense.tests)
@@ -96,8 +96,8 @@ def main(args: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
         prog="python -m tests.mutation.defenses", description=(__doc__ or "").splitlines()[0]
     )
-    parser.add_argument("--only", default="", help="only defences with this word in their file or a test's name")
-    parser.add_argument("--json", type=Path, help="write the results to this file as well")
+    parser.add_argument("--only", default="", help="only defenses whose path or test names contain this text")
+    parser.add_argument("--json", type=Path, help="also write the results to this file")
     parser.add_argument("--workers", type=int, default=2)
     options = parser.parse_args(args)
     selected = [
@@ -109,18 +109,14 @@ def main(args: Sequence[str] | None = None) -> int:
         directories = [copies.enter_context(copy_source_tree()) for _ in range(options.workers)]
         baseline_failures = run_tests(directories[0], tests, TIMEOUT_S * max(4, len(tests)))
         if baseline_failures is None or baseline_failures:
-            print(
-                "With all defences the tests must hold.",
-                *sorted(baseline_failures or ["They come to no end."]),
-                sep="\n",
-            )
+            print("The tests fail on unmodified code:", *sorted(baseline_failures or ["Timed out."]), sep="\n")
             return 1
 
         def run_batch(directory: Path, defenses: Sequence[Defence]) -> list[DefenseResult]:
             batch_results = []
             for defense in defenses:
                 batch_results.append(result := run_without_defense(directory, defense))
-                status = "noticed" if not result.still_passing else f"NOT NOTICED by {', '.join(result.still_passing)}"
+                status = "noticed" if not result.still_passing else f"NOT DETECTED by {', '.join(result.still_passing)}"
                 print(f"{result.seconds:5.1f} s  {defense.path}: {defense.text.strip()[:60]}  {status}", flush=True)
             return batch_results
 
@@ -130,7 +126,7 @@ def main(args: Sequence[str] | None = None) -> int:
     still_passing = sorted({test for item in results for test in item.still_passing})
     seconds = round(time.monotonic() - started_s)
     print(
-        f"\n{len(tests) - len(still_passing)} of {len(tests)} tests fail without their defence; {seconds} s.",
+        f"\n{len(tests) - len(still_passing)} of {len(tests)} tests fail without their defense; {seconds} s.",
         *still_passing,
         sep="\n",
     )

@@ -54,7 +54,7 @@ def format_defense_id(defense: Defence) -> str:
 @pytest.mark.parametrize("defense", DEFENCES, ids=format_defense_id)
 def test_defense_mutant_applies_and_compiles(defense: Defence) -> None:
     source = (ROOT / defense.path).read_text("utf-8")
-    assert source.count(defense.text) == 1, "the line has changed: name the new one"
+    assert source.count(defense.text) == 1, "the source line has changed; update the mutant"
     mutated = source.replace(defense.text, defense.off)
     assert mutated != source
     if defense.path.endswith(".py"):

@@ -98,7 +98,9 @@ def run_scenarios(directory: Path, first: Sequence[str], seed: int) -> tuple[str
     if not line:
         is_stuck = timed_out.is_set() or process.returncode == -signal.SIGXCPU
         return (
-            ("stuck", "", f"no end within {CPU_LIMIT_S} s") if is_stuck else ("crashed", "", (stderr_lines or [""])[-1])
+            ("stuck", "", f"did not finish within {CPU_LIMIT_S} s")
+            if is_stuck
+            else ("crashed", "", (stderr_lines or [""])[-1])
         )
     report = json.loads(line)
     if "played" in report:
@@ -114,7 +116,7 @@ def run_mutant(mutant: Mutant) -> MutationResult:
     with copy_source_tree() as directory:
         path = directory / mutant.path
         source = path.read_text("utf-8")
-        assert source.count(mutant.text) == 1, f"{mutant.name}: the line has changed, plant the bug anew"
+        assert source.count(mutant.text) == 1, f"{mutant.name}: the source line has changed; update the mutant"
         path.write_text(source.replace(mutant.text, mutant.wrong), "utf-8")
         for seed in SEEDS:
             status, scenario, message = run_scenarios(directory, mutant.first, seed)
@@ -139,7 +141,7 @@ def run_baseline() -> list[str]:
 
 def format_table(results: Sequence[MutationResult]) -> str:
     """Return the results as a Markdown table, survivors first."""
-    rows = ["| planted bug | rule | must be found | fate | by |", "|---|---|---|---|---|"]
+    rows = ["| mutant | rule | required | status | detected by |", "|---|---|---|---|---|"]
     for result in sorted(results, key=lambda result: result.status == "caught"):
         detected_by = f"`{result.scenario}`: {result.message}" if result.scenario else result.message
         required = "yes" if result.must_find else ""
@@ -154,15 +156,15 @@ def main(args: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
         prog="python -m tests.mutation.protocol", description=(__doc__ or "").splitlines()[0]
     )
-    parser.add_argument("--only", default="", help="only bugs with this word in their name or path")
-    parser.add_argument("--json", type=Path, help="write the results to this file as well")
+    parser.add_argument("--only", default="", help="only mutants whose name or path contains this text")
+    parser.add_argument("--json", type=Path, help="also write the results to this file")
     parser.add_argument("--workers", type=int, default=2)
     options = parser.parse_args(args)
     selected = [item for item in MUTANTS if options.only in item.name or options.only in item.path]
     started_s = time.monotonic()
     baseline_failures = run_baseline()
     if baseline_failures:
-        print("Without any bug the short scenarios must find nothing.", *baseline_failures, sep="\n")
+        print("The short scenarios fail on unmodified code:", *baseline_failures, sep="\n")
         return 1
     results = []
     with ThreadPoolExecutor(options.workers) as pool:
@@ -180,8 +182,8 @@ def main(args: Sequence[str] | None = None) -> int:
     ratio = caught / max(1, len(results))
     print(format_table(results))
     print(
-        f"\nCaught: {caught} of {len(results)} ({ratio:.0%});"
-        f" of those that must be found {required - len(missed)} of {required}; {seconds} s."
+        f"\nCaught: {caught} of {len(results)} ({ratio:.0%}); required: {required - len(missed)} of {required}; "
+        f"{seconds} s."
     )
     if options.json is not None:
         report = {

@@ -25,7 +25,7 @@ def format_mutant_id(mutant: Mutant) -> str:
 @pytest.mark.parametrize("mutant", MUTANTS, ids=format_mutant_id)
 def test_mutant_applies_and_compiles(mutant: Mutant) -> None:
     source = (ROOT / mutant.path).read_text("utf-8")
-    assert source.count(mutant.text) == 1, "the line has changed: plant the bug anew"
+    assert source.count(mutant.text) == 1, "the source line has changed; update the mutant"
     mutated = source.replace(mutant.text, mutant.wrong)
     assert mutated != source
     compile(mutated, mutant.path, "exec")
@@ -59,7 +59,7 @@ def test_invariant_violation_counts_as_caught() -> None:
 
 def test_exception_inside_node_counts_as_caught() -> None:
     result = run_mutant(make_mutant("raise", 'WHAT = "head"\n', "WHAT = 3\n", "reconnect"))
-    assert result.status == "crashed", "no head could be signed before the nodes began to live"
+    assert result.status == "crashed", "signing a head fails before the nodes start"
     result = run_mutant(make_mutant("raise later", "    ahead_ms = head.version.rev // 1000 - now_ms\n", "", "single"))
     assert (result.status, result.scenario) == ("caught", "single")
     assert result.message.startswith("NameError in head.py")

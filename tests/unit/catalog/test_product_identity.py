@@ -14,7 +14,7 @@ def test_no_false_merges_in_judged_pairs() -> None:
     judged = list(load_pairs())
     assert len(judged) >= 200
     false_merges = [(pair.first, pair.second) for pair in judged if pair.is_merged and not pair.is_same]
-    assert false_merges == [], "a wrong merger shows a buyer the wrong price"
+    assert false_merges == [], "a false merge shows the buyer a wrong price"
     recall = sum(pair.is_merged for pair in judged if pair.is_same) / sum(pair.is_same for pair in judged)
     assert recall > 0.75
 
@@ -33,7 +33,7 @@ def test_identity_key_records_its_basis() -> None:
     )
     assert product_identity.get_match_kind(best_key(title="Pen", brand="Stylo", mpn="A-1")) is ProductMatchKind.MPN
     assert product_identity.get_match_kind(best_key(title="Blue ballpoint pen")) is ProductMatchKind.TITLE
-    assert best_key(title="Bread") == best_key(title="Pen") == 0, "too little is said"
+    assert best_key(title="Bread") == best_key(title="Pen") == 0, "the title is too short to identify a product"
 
 
 def all_keys(**listing: object) -> product_identity.Fingerprints:
@@ -53,7 +53,7 @@ def test_listing_without_gtin_joins_only_unambiguous_product() -> None:
     first, second = (all_keys(title="Wheat flour 1 kg", gtin=gtin) for gtin in ("4006381333931", "4012345678901"))
     rye = all_keys(title="Rye flour 1 kg", gtin="96385074")
     assert product_identity.find_merge_targets({1: plain, 2: first, 3: rye}) == {1: 2}
-    assert product_identity.find_merge_targets({1: plain, 2: first, 3: second}) == {}, "it could be either"
+    assert product_identity.find_merge_targets({1: plain, 2: first, 3: second}) == {}, "the match is ambiguous"
     assert product_identity.find_merge_targets({1: first, 2: second}) == {}
 
 

@@ -77,7 +77,9 @@ def test_stock_and_locations_are_loaded_at_startup(anna: NodeContext, search_ind
 def test_explanation_uses_stored_seller_data(anna: NodeContext, search_indexer: SearchIndexer) -> None:
     for product in run_search(anna, search_indexer, "flour", explain=True).products:
         assert sum(reason.points for reason in product.score_components) == product.offer.score
-        assert [reason.name for reason in product.score_components][-1] == "rank_fresh", "published just now"
+        assert [reason.name for reason in product.score_components][-1] == "rank_fresh", (
+            "the listings were just published"
+        )
 
 
 def test_all_offers_of_product_can_be_listed(anna: NodeContext, search_indexer: SearchIndexer) -> None:
@@ -119,7 +121,7 @@ def test_distance_calculation_and_bounds() -> None:
     berlin = SearchLocation(525_200_000, 134_050_000)
     assert seller_signals.compute_distance_m(berlin, place) == pytest.approx(504_000, rel=0.01)
     assert seller_signals.compute_distance_m(SearchLocation(525_200_000, 134_050_000, 100_000), place) is None, (
-        "too far north to be looked at"
+        "outside the latitude bound"
     )
     assert seller_signals.compute_distance_m(SearchLocation(0, 1_799_999_999), (0, -1_799_999_999)) == 0, (
         "across the date line"
@@ -133,7 +135,7 @@ def test_seller_score_components() -> None:
             ranking.DEFAULT_WEIGHTS, criteria_count=2, age_ms=5, distance_m=9, within_m=90
         )
     ]
-    assert names == ["rank_near", "rank_fresh"], "criteria count for nothing unless the members vote so"
+    assert names == ["rank_near", "rank_fresh"], "criteria have no weight by default"
     assert ranking.explain_seller_score(ranking.DEFAULT_WEIGHTS, age_ms=10**9, distance_m=90, within_m=90) == ()
     custom_weights = ranking.get_weights({"rank_criterion": 15})
     assert ranking.explain_seller_score(custom_weights, criteria_count=2)[0].points == 3_000

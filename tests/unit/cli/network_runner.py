@@ -53,7 +53,7 @@ class NetworkCliRunner(NodeCli):
     """Runs commands against an in-memory node."""
 
     def __init__(self, net: InMemoryCoop, name: str) -> None:
-        super().__init__(net.path / f"desk of {name}")
+        super().__init__(net.path / f"cli of {name}")
         self.home = net.path / name
 
     def run_ok(self, *args: str) -> str:

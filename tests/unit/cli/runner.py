@@ -102,5 +102,5 @@ def wait_until(condition: Callable[[], bool], timeout_s: float = 30) -> None:
     """Poll until the condition is true; fail after the timeout."""
     deadline = time.monotonic() + timeout_s
     while not condition():
-        assert time.monotonic() < deadline, "it did not come to pass"
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         time.sleep(0.02)

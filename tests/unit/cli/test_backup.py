@@ -21,22 +21,22 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_backup_is_created_verified_and_restored(member: NodeCli) -> None:
     file = str(member.work_dir / "mill.backup")
-    assert "Whoever has this file has your keys" in member.invoke("backup", file).stdout
-    assert "This backup is good: 'Mill'" in member.invoke("backup", file, "--check").stdout
-    assert "exists already" in member.run_failing("backup", file)
+    assert "This file contains your unencrypted keys" in member.invoke("backup", file).stdout
+    assert "Backup is valid: 'Mill'" in member.invoke("backup", file, "--check").stdout
+    assert "already exists" in member.run_failing("backup", file)
     member.invoke("stock", "add", "2", "Rolls", "--price", "1")
     output = member.invoke("restore", file).stdout
-    assert "'Mill' is back" in output
+    assert "Restored 'Mill'" in output
     assert "Next: `coopnode run`" in output
     assert member.list_skus() == ["1"]
     (before,) = member.home.glob("before-*")
     member.home = before
-    assert member.list_skus() == ["1", "2"], "what was there before still works"
+    assert member.list_skus() == ["1", "2"], "the replaced data directory is still usable"
 
 
 def test_encrypted_backup_restores_into_another_directory(member: NodeCli, tmp_path: Path) -> None:
     file = member.run_json("backup", str(tmp_path), "--passphrase", "--keep", "1", **PASSPHRASE_ENV)["file"]
-    assert "give the passphrase" in member.run_failing("restore", file, str(tmp_path / "new"))
+    assert "Enter the passphrase" in member.run_failing("restore", file, str(tmp_path / "new"))
     assert "passphrase is wrong" in member.run_failing("backup", file, "--check", COOPNODE_PASSPHRASE="mill")
     (tmp_path / "secret").write_text("mill stone\n")
     environment = {"COOPNODE_PASSPHRASE_FILE": str(tmp_path / "secret")}
@@ -48,22 +48,24 @@ def test_encrypted_backup_restores_into_another_directory(member: NodeCli, tmp_p
 
 def test_invalid_backup_arguments_are_reported(member: NodeCli) -> None:
     file = member.write_file("sku\n")
-    assert "is no backup" in member.run_failing("backup", file, "--check")
-    assert "is no backup" in member.run_failing("restore", file)
-    assert "leave --passphrase and --keep out" in member.run_failing("backup", file, "--check", "--keep", "3")
-    assert "--keep needs a folder" in member.run_failing("backup", file, "--keep", "3")
+    assert "was not created by `coopnode backup`" in member.run_failing("backup", file, "--check")
+    assert "was not created by `coopnode backup`" in member.run_failing("restore", file)
+    assert "cannot be combined with --passphrase or --keep" in member.run_failing(
+        "backup", file, "--check", "--keep", "3"
+    )
+    assert "--keep requires PLACE to be a directory" in member.run_failing("backup", file, "--keep", "3")
     assert "No such file" in member.run_failing("restore", str(member.work_dir / "missing"))
-    assert "cannot be read" in member.run_failing("key", "protect", COOPNODE_PASSPHRASE_FILE="/missing")
+    assert "Cannot read the file" in member.run_failing("key", "protect", COOPNODE_PASSPHRASE_FILE="/missing")
 
 
 def test_keys_are_encrypted_and_decrypted(member: NodeCli) -> None:
     assert member.run_json("key", "protect", **PASSPHRASE_ENV) == {"sealed": True}
-    assert "are sealed" in member.run_failing("stock", "list")
+    assert "are encrypted" in member.run_failing("stock", "list")
     assert member.run_json("stock", "list", **PASSPHRASE_ENV)["articles"]
     changed = member.invoke("key", "protect", stdin="flour\nflour\n", **PASSPHRASE_ENV)
-    assert "Backups of before" in changed.stdout
-    assert "passphrase is wrong" in member.run_failing("key", "unprotect", **PASSPHRASE_ENV)
-    assert "lie open now" in member.invoke("key", "unprotect", COOPNODE_PASSPHRASE="flour").stdout
+    assert "Existing backups are not affected" in changed.stdout
+    assert "Wrong passphrase" in member.run_failing("key", "unprotect", **PASSPHRASE_ENV)
+    assert "now unencrypted" in member.invoke("key", "unprotect", COOPNODE_PASSPHRASE="flour").stdout
     assert member.list_skus() == ["1"]
 
 
@@ -77,11 +79,11 @@ def test_recovery_sheet_requires_the_current_recovery_key(tmp_path: Path) -> Non
     assert segno.make_qr(key, error="q").svg_inline(scale=4, border=4, omitsize=True, light="#fff") in page
     assert Path(first).stat().st_mode & 0o077 == 0
     member.invoke("coop", "found", "Valley")
-    assert "exists already" in member.run_failing("key", "sheet", first)
-    assert "is your recovery key" in member.invoke("key", "sheet", second, stdin=key + "\n").stdout
+    assert "already exists" in member.run_failing("key", "sheet", first)
+    assert "The recovery key is correct" in member.invoke("key", "sheet", second, stdin=key + "\n").stdout
     assert "Valley" in Path(second).read_text("utf-8")
-    assert "stays as it is" in member.run_failing("key", "rotate", "--sheet", first)
+    assert "does not change" in member.run_failing("key", "rotate", "--sheet", first)
     third = str(tmp_path / "third.html")
-    assert "shown this once" in member.invoke("key", "rotate", "--recovery", "--sheet", third, stdin=key + "\n").stdout
+    assert "shown only once" in member.invoke("key", "rotate", "--recovery", "--sheet", third, stdin=key + "\n").stdout
     assert key not in Path(third).read_text("utf-8")
-    assert "or was replaced" in member.run_failing("key", "sheet", str(tmp_path / "fourth.html"), stdin=key + "\n")
+    assert "or has been replaced" in member.run_failing("key", "sheet", str(tmp_path / "fourth.html"), stdin=key + "\n")

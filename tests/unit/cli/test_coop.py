@@ -50,7 +50,7 @@ def test_unknown_charter_is_rejected(tmp_path_factory: pytest.TempPathFactory) -
 def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, bert, _ = members.values()
     assert anna.run_ok("coop", "applications") == "0 applications.\n"
-    assert "no criterion" in anna.run_failing("coop", "vouch", "bert", "local")
+    assert "Unknown criterion" in anna.run_failing("coop", "vouch", "bert", "local")
     for name, value in (("criterion_local", "Is it near?"), ("attesters", 1), ("admission", "vote")):
         run_poll(net, YES, effect={"what": "set", "name": name, "value": value})
     submit_application(net, "dora")
@@ -58,12 +58,12 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
     assert "dora" in output
     assert "local" in output
     assert "--admit" in output
-    assert "Nobody can vouch for itself" in anna.run_failing(
+    assert "You cannot attest for yourself" in anna.run_failing(
         "coop", "vouch", anna.run_json("status")["member"], "local"
     )
-    assert "there is local" in anna.run_failing("coop", "vouch", "dora", "fresh")
+    assert "Adopted criteria: local" in anna.run_failing("coop", "vouch", "dora", "fresh")
     confirmation = bert.run_ok("coop", "vouch", "dora", "local", "--why", "I know the place")
-    assert confirmation.startswith("You vouch for dora until ")
+    assert confirmation.startswith("Attested for dora until ")
     assert confirmation.endswith(": Is it near?\n")
     advance_time(net, 2)
     assert anna.run_json("coop", "applications")["applications"][0]["unmet"] == []
@@ -74,7 +74,9 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
     advance_time(net)
     assert anna.run_ok("coop", "applications") == "0 applications.\n"
     assert [entry["criteria"] for entry in anna.run_json("coop", "roster")["members"]][-1] == ["local"]
-    assert "do not vouch for" in bert.run_ok("coop", "vouch", net["dora"].member_id.hex(), "local", "--until", "0")
+    assert "Revoked your attestation for" in bert.run_ok(
+        "coop", "vouch", net["dora"].member_id.hex(), "local", "--until", "0"
+    )
 
 
 def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
@@ -82,13 +84,13 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
     assert bert.invoke("coop", "leave", stdin="n\n").exit_code == 1
     advance_time(net, 2)
     assert "3 members" in anna.run_ok("coop", "roster")
-    assert "with the next page" in bert.run_ok("coop", "leave", "--yes", "--why", "We close")
+    assert "with the next block" in bert.run_ok("coop", "leave", "--yes", "--why", "We close")
     advance_time(net, 2)
     assert anna.run_ok("coop", "roster").endswith(
-        "2 members, 2 with a vote.\n1 former member: `coopnode coop roster --all`.\n"
+        "2 members, 2 eligible to vote.\n1 former member: `coopnode coop roster --all`.\n"
     )
     assert "left" in anna.run_ok("coop", "roster", "--all")
-    assert "Only a vote can take it in again" in bert.run_failing("vote", "propose", "Hello?")
+    assert "Readmission requires a vote" in bert.run_failing("vote", "propose", "Hello?")
     assert "Co-op: North, left" in bert.run_ok("status")
 
 
@@ -98,8 +100,8 @@ def test_reactivate_and_reconvene(net: InMemoryCoop, members: dict[str, NetworkC
     assert anna.invoke("coop", "reconvene", stdin="\n").exit_code == 1
     output = anna.run_ok("coop", "reconvene", "--yes")
     assert output == (
-        "1 member of 2 needed calls for it.\n"
-        "When there are enough, the tellers have 5 seconds to come back; then the others go on.\n"
+        "1 member of 2 needed calls for it.\nOnce there are enough calls, the tellers have 5 seconds to return "
+        "before the others continue without them.\n"
     )
 
 
@@ -110,10 +112,10 @@ def test_policy_shows_values_and_history(net: InMemoryCoop, members: dict[str, N
     output = anna.run_ok("policy")
     assert "fee_bp" in output
     assert "quota_" not in output
-    assert "12 quotas stand as they come" in output
+    assert "12 quotas with default values are hidden" in output
     assert "quota_" in anna.run_ok("policy", "--all")
     history = anna.run_ok("policy", "fee", "--history")
-    assert "It can be from 0 % to 20 %; one decision may set it from 0.5 % to 2.5 %." in history
+    assert "Allowed range: 0 % to 20 %. A single decision can set it from 0.5 % to 2.5 %." in history
     assert [line.split()[2:5] for line in history.splitlines()[-3:]] == [
         ["0", "0", "%"],
         ["4", "0.8", "%"],
@@ -132,14 +134,14 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
     assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
     assert anna.run_ok("minutes", "--page", "4").count("\nPage ") == 1
-    assert "There is no page 99" in anna.run_failing("minutes", "--page", "99")
+    assert "Block 99 does not exist" in anna.run_failing("minutes", "--page", "99")
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
     assert "4 earlier pages not shown" in last.stderr
     assert [block["page"] for block in anna.run_json("minutes", "--since", "3")["pages"]] == [3, 4]
     assert anna.run_json("minutes", "--since", "2027-01-16")["pages"] == []
     assert len(anna.run_json("minutes", "--since", "2027-01-15")["pages"]) == 5
-    assert "is not a day" in anna.run_failing("minutes", "--since", "2027-02-30")
+    assert "is not a valid date" in anna.run_failing("minutes", "--since", "2027-02-30")
     assert "write 20s" in anna.run_failing("minutes", "--since", "yesterday")
     path = anna.work_dir / "minutes.html"
     assert "5 pages" in anna.invoke("minutes", "--html", str(path)).stderr
@@ -154,7 +156,7 @@ def test_minutes_verify_reports_checks_and_detects_corruption(
 ) -> None:
     anna = members["anna"]
     run_poll(net, YES)
-    expected = "4 pages and the signatures on them checked; 1 count made again; everything is right.\n"
+    expected = "4 pages verified, including signatures; 1 count recomputed; no faults found.\n"
     assert anna.run_ok("minutes", "verify") == expected
     assert anna.run_json("minutes", "verify")["sound"] is True
     with closing(sqlite3.connect(net["anna"].context.data_dir.database)) as db, db:
@@ -164,5 +166,5 @@ def test_minutes_verify_reports_checks_and_detects_corruption(
         db.execute("UPDATE page SET data = ? WHERE slot = 3", (corrupted,))
     result = anna.invoke("minutes", "verify")
     assert result.exit_code == 1
-    assert "Page 3 is wrong: " in result.stdout
+    assert "Block 3 is invalid: " in result.stdout
     assert anna.invoke("minutes", "verify", "--json").exit_code == 1

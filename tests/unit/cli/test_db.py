@@ -27,14 +27,14 @@ def url(tmp_path: Path) -> str:
 def test_migrate_to_postgresql_and_back(member: NodeCli, url: str) -> None:
     result = member.invoke("store", "migrate", url)
     assert result.exit_code == 0, result.output
-    assert "every catalogue is as it was signed" in result.stdout
+    assert "verified all catalogs" in result.stdout
     assert (member.home / "node.db.before").exists()
     assert not (member.home / "node.db").exists()
     assert config.load_config(member.home / "config.toml").store == url
     assert member.list_skus() == ["A1", "B2"]
     member.invoke("stock", "remove", "A1")
     assert member.run_json("doctor")["healthy"] is True
-    assert "is there already" in member.run_failing("store", "migrate", url)
+    assert "already uses that database" in member.run_failing("store", "migrate", url)
     assert member.run_json("store", "migrate", "sqlite")["before"] is None
     assert config.load_config(member.home / "config.toml").store == ""
     assert member.list_skus() == ["B2"]
@@ -46,7 +46,7 @@ def test_source_and_target_can_be_given_by_backend_name(
     parsed = dsn.parse_dsn(url)
     pg_env = {"HOST": parsed.hosts[0][0], "USER": parsed.user, "DATABASE": parsed.database, "OPTIONS": parsed.options}
     monkeypatch.delenv("PGDATABASE", raising=False)
-    assert "where PGDATABASE is set" in member.run_failing("store", "migrate", "sqlite", "postgres")
+    assert "if PGDATABASE is set" in member.run_failing("store", "migrate", "sqlite", "postgres")
     with monkeypatch.context() as shell:
         for name, value in (pg_env | {"PASSWORD": "secret"}).items():
             shell.setenv(f"PG{name}", value)
@@ -60,7 +60,7 @@ def test_source_and_target_can_be_given_by_backend_name(
 def test_existing_target_is_overwritten_only_with_replace(member: NodeCli, url: str) -> None:
     for target in (url, "sqlite"):
         assert member.invoke("store", "migrate", target).exit_code == 0
-    assert "There is a node in that store already" in member.run_failing("store", "migrate", url)
+    assert "The target database already contains a node" in member.run_failing("store", "migrate", url)
     assert member.list_skus() == ["A1", "B2"]
     assert member.invoke("store", "migrate", url, "--replace").exit_code == 0
     assert member.list_skus() == ["A1", "B2"]
@@ -76,13 +76,13 @@ def test_postgresql_backup_restores_as_sqlite(member: NodeCli, url: str, tmp_pat
 
 
 def test_unsupported_database_url_is_rejected(member: NodeCli) -> None:
-    assert "begins with postgresql://" in member.run_failing("store", "migrate", "mysql://hub")
+    assert "use a postgresql:// URL" in member.run_failing("store", "migrate", "mysql://hub")
 
 
 def test_remote_worker_requires_a_reachable_database(tmp_path: Path) -> None:
     member = NodeCli(tmp_path)
-    assert "an address that begins with postgresql://" in member.run_failing("worker")
-    assert "--node must begin with http://" in member.run_failing(
+    assert "as a postgresql:// URL" in member.run_failing("worker")
+    assert "--node must start with http://" in member.run_failing(
         "worker", "postgresql://hub@db.example/hub", "--node", "db"
     )
-    assert "does not answer" in member.run_failing("worker", "postgresql://hub@127.0.0.1:9/hub")
+    assert "is not responding" in member.run_failing("worker", "postgresql://hub@127.0.0.1:9/hub")

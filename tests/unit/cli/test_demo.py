@@ -59,7 +59,7 @@ def pids() -> Iterator[list[int]]:
 def test_once_runs_all_checks(tmp_path: Path) -> None:
     code, out, err = wait_for_exit(start_demo(tmp_path / "demo", "--once"))
     assert code == 0, err
-    assert "All of it held." in out
+    assert "All checks passed." in out
     for shop in SHOPS:
         assert out.count(shop.name) >= 3
     assert out.count("http://127.0.0.1:") >= 5
@@ -110,7 +110,7 @@ def test_non_demo_directory_is_not_modified(tmp_path: Path) -> None:
     (tmp_path / "thesis.txt").write_text("ten years")
     result = CliRunner().invoke(main, ["demo", "--once", "--folder", str(tmp_path)])
     assert result.exit_code == 1
-    assert "not a folder of the demo" in result.stderr
+    assert "not a demo directory" in result.stderr
     assert (tmp_path / "thesis.txt").read_text() == "ten years"
 
 
@@ -126,7 +126,7 @@ def test_waiting_for_a_locked_directory_does_not_delete_files(tmp_path: Path, mo
     monkeypatch.setattr(data_dir, "TAKEOVER_TIMEOUT_S", 0.2)
     with data_dir.acquire_demo_dir(tmp_path / "demo"):
         (tmp_path / "demo" / "mill").mkdir()
-        with pytest.raises(NodeError, match="does not stop"):
+        with pytest.raises(NodeError, match="did not stop"):
             data_dir.acquire_demo_dir(tmp_path / "demo")
         assert list((tmp_path / "demo" / "mill").iterdir()) == []
 

@@ -18,25 +18,25 @@ def member(tmp_path: Path) -> NodeCli:
 
 
 def test_discounts_are_added_and_removed(member: NodeCli) -> None:
-    assert "You give members no discount so far" in member.invoke("discount", "list").stdout
+    assert "No discounts yet" in member.invoke("discount", "list").stdout
     sack = ("--price", "18,50", "--sku", "flour-25", "--from-packs", "4", "--until", "2999-12-31")
     assert member.invoke("discount", "set", "By the sack", *sack).exit_code == 0
     assert member.invoke("discount", "set", "Give and take", "--percent", "7.5", "--mutual").exit_code == 0
     output = member.invoke("discount", "list").stdout
-    for text in ("now 18.50 EUR", "flour-25, from 4 packs on, until 2999-12-31", "7.5 %", "who gives as much back"):
+    for text in ("now 18.50 EUR", "flour-25, minimum quantity 4, until 2999-12-31", "7.5 %", "members who reciprocate"):
         assert text in output
     assert [discount["who"] for discount in member.run_json("discount", "list")["discounts"]] == ["members", "mutual"]
     assert member.invoke("discount", "remove", "by the sack").exit_code == 0
-    assert "no discount called 'By the sack'" in member.run_failing("discount", "remove", "By the sack")
+    assert "no discount named 'By the sack'" in member.run_failing("discount", "remove", "By the sack")
 
 
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ((), "Say either"),
-        (("--percent", "120"), "100 at most"),
+        ((), "Enter either"),
+        (("--percent", "120"), "up to 100"),
         (("--percent", "5", "--until", "tomorrow"), "like 2026-12-31"),
-        (("--percent", "5", "--criterion", "tall"), "no such criterion"),
+        (("--percent", "5", "--criterion", "tall"), "Unknown criterion"),
         (("--percent", "5", "--mutual", "--criterion", "tall"), "only one of"),
     ],
 )
@@ -45,17 +45,17 @@ def test_invalid_discount_is_rejected(member: NodeCli, options: tuple[str, ...],
 
 
 def test_treasury_report_is_shown_and_only_treasurer_can_record(member: NodeCli) -> None:
-    assert "Nothing was sold and nothing was booked" in member.invoke("purse", "show").stdout
+    assert "No sales or journal entries" in member.invoke("purse", "show").stdout
     assert member.invoke("purse", "cost", "6.50", "--text", "small server").exit_code == 0
     output = member.invoke("purse", "show").stdout
-    assert "1 of 1 members say that their nodes cost 6.50 EUR a month." in output
+    assert "1 of 1 members report node costs of 6.50 EUR per month." in output
     assert "Only the treasurer" in member.run_failing("purse", "book", "contribution", "250", "--name", "Mill")
-    assert "is no time" in member.run_failing("purse", "show", "soon")
+    assert "is not a valid period" in member.run_failing("purse", "show", "soon")
     assert member.invoke("purse", "export", "--form", "csv").stdout.startswith("date,what,who,amount")
 
 
 def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert "Nothing stands on it." in member.invoke("purse", "bill").stdout
+    assert "The statement is empty." in member.invoke("purse", "bill").stdout
     me, other = bytes.fromhex(member.run_json("purse", "bill")["member"]), b"o" * 20
     line, mismatch = (
         StatementLine(202612, "EUR", other, me, BilledAmounts(10_000)),
@@ -66,8 +66,13 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytes
         statements, "load_statements", lambda *_: StatementRun(bills, (line,), (mismatch,), {"EUR": 200})
     )
     output = member.invoke("purse", "bill", "2026-12").stdout
-    for text in ("bill of 2026-12 for", "To pay to the co-op: 102.00 EUR", "-102.00 EUR", "7.00 EUR go on the bill"):
+    for text in (
+        "Statement for Mill, 2026-12",
+        "You owe the co-op: 102.00 EUR",
+        "-102.00 EUR",
+        "billable sales of 7.00 EUR",
+    ):
         assert text in output
-    assert "To get from the co-op: 100.00 EUR" in member.invoke("purse", "bill", "--member", other.hex()).stdout
+    assert "The co-op owes you: 100.00 EUR" in member.invoke("purse", "bill", "--member", other.hex()).stdout
     assert ",EUR,0.00,0.00,100.00,0.00,2.00,-102.00,-102.00" in member.invoke("purse", "bill", "--csv").stdout
     assert "Only the treasurer" in member.run_failing("purse", "settle", other.hex(), "2026-12")

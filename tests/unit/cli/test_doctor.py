@@ -26,7 +26,7 @@ def corrupt_database(member: NodeCli) -> None:
 def test_healthy_node_reports_no_problems(member: NodeCli) -> None:
     result = member.invoke("doctor")
     assert result.exit_code == 0
-    assert result.stdout.splitlines()[-1] == "Nothing is wrong."
+    assert result.stdout.splitlines()[-1] == "No problems found."
     assert member.run_json("doctor")["healthy"] is True
 
 
@@ -35,7 +35,7 @@ def test_damaged_node_is_repaired(member: NodeCli) -> None:
     corrupt_database(member)
     result = member.invoke("doctor", "--long")
     assert result.exit_code == 1
-    assert "WRONG  1 catalogue is not what its member has signed. Your own is among them." in result.stdout
+    assert "WRONG  1 catalog does not match its signature. Your own catalog is affected." in result.stdout
     assert "coopnode doctor --repair" in result.stdout
     repair = member.invoke("doctor", "--repair")
     assert repair.exit_code == 0, repair.output

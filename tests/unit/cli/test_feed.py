@@ -23,16 +23,16 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_feeds_are_configured_without_a_running_node(member: NodeCli) -> None:
     file = member.write_file(VALID_CSV)
-    assert f"The feed till reads from {file}." in member.invoke("feed", "add", "till", file).stdout
+    assert f"Added feed till for {file}." in member.invoke("feed", "add", "till", file).stdout
     assert "already" in member.run_failing("feed", "add", "till", file)
-    assert "not read yet" in member.invoke("feed", "list").stdout
+    assert "not run yet" in member.invoke("feed", "list").stdout
     assert "No node is running" in member.run_failing("feed", "run", "till")
     assert member.invoke("feed", "pause", "till").stdout == "The feed till rests.\n"
     assert "rests" in member.invoke("feed", "show", "till").stdout
     assert member.run_json("feed", "pause", "till", "--end")["paused"] is False
     assert member.invoke("feed", "log", "till").stdout == "0 runs.\n"
-    assert "Its 0 articles stay" in member.invoke("feed", "remove", "till").stdout
-    assert "There is no feed" in member.run_failing("feed", "show", "till")
+    assert "Its 0 articles remain" in member.invoke("feed", "remove", "till").stdout
+    assert "Feed 'till' does not exist" in member.run_failing("feed", "show", "till")
 
 
 def test_credentials_come_from_environment_and_are_never_printed(member: NodeCli) -> None:
@@ -51,8 +51,8 @@ def test_running_node_follows_file_changes(member: NodeCli) -> None:
         assert "A1" in member.invoke("feed", "run", "till", "--dry-run").stdout
         wait_until(lambda: member.list_skus() == ["A1", "B2"])
         member.write_file(CSV_HEADER + "A1,Bread,0.04,EUR,12\nB2,Flour,0.01,EUR,2.5\n")
-        wait_until(lambda: "asks you" in member.invoke("feed", "list").stdout)
-        assert "prices have fallen" in member.invoke("status").stdout
+        wait_until(lambda: "needs confirmation" in member.invoke("feed", "list").stdout)
+        assert "prices have dropped" in member.invoke("status").stdout
         assert "coopnode feed accept till" in member.invoke("feed", "log", "till").stderr
         assert "Published: 0 new, 2 changed, 0 gone" in member.invoke("feed", "accept", "till").stdout
     assert member.run_json("feed", "log", "till")["runs"][0]["outcome"] == "done"
@@ -86,7 +86,7 @@ def test_node_with_encrypted_keys_imports_shop_and_reports_sales(tmp_path: Path)
         assert member.list_skus() == ["W1", "W2"]
         assert member.invoke("feed", "sold", "shop", "W1", "2").stdout == "W1: 3 left.\n"
         assert shop.products[0]["stock_quantity"] == 3
-        assert "has not brought" in member.run_failing("feed", "sold", "shop", "W9", "1")
+        assert "has not imported" in member.run_failing("feed", "sold", "shop", "W9", "1")
         details = member.run_json("feed", "push", "shop")
         assert re.fullmatch(r"http://127\.0\.0\.1:\d+/push/[0-9a-f]{32}", details["address"])
         assert "Secret: " in member.invoke("feed", "push", "shop").stdout

@@ -24,15 +24,15 @@ def test_member_joins_and_leaves(group: GroupBuyEnvironment) -> None:
     group_buy = group.open_group_buy(may_leave=True, text="Cold pressed.")
     cora = open_offline_cli(group, "cora")
     assert cora.invoke("pool", "join", "olive", "6").stdout == (
-        "Your share: 6 pieces, at most 5.30 EUR each. It is binding.\n"
+        "Your share: 6 pieces, at most 5.30 EUR each. This is binding.\n"
     )
     assert "1 pool." in cora.invoke("pool", "list").stdout
     output = cora.invoke("pool", "show", group_buy).stdout
-    assert "from anna, organised by bert" in output
+    assert "from anna, organized by bert" in output
     assert "Cold pressed." in output
-    assert "You are no longer in it" in cora.invoke("pool", "leave", "olive").stdout
+    assert "You left the group buy" in cora.invoke("pool", "leave", "olive").stdout
     assert "no share" in cora.run_failing("pool", "leave", "olive")
-    assert "Only the organiser" in cora.run_failing("pool", "close", "olive")
+    assert "Only the organizer" in cora.run_failing("pool", "close", "olive")
 
 
 def test_organizer_opens_inspects_and_closes(group: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -42,7 +42,7 @@ def test_organizer_opens_inspects_and_closes(group: GroupBuyEnvironment, monkeyp
     bert = open_offline_cli(group, "bert")
     assert "cora" in bert.invoke("pool", "show", "olive").stdout
     output = bert.invoke("pool", "open", "anna", "oil", "--title", "Oil", "--pieces", "12", "--price", "5.50").stdout
-    assert "at most. 12 more pieces are needed" in output.replace("5.50 EUR ", "")
-    assert bert.invoke("pool", "close", "olive").stdout == "Closed, and ordered from anna.\n"
-    assert "has been closed" in bert.run_failing("pool", "close", "olive")
-    assert "called it off" in bert.invoke("pool", "close", "oil", "--off").stdout
+    assert "Maximum price per piece: 12 more units are needed" in output.replace("5.50 EUR ", "")
+    assert bert.invoke("pool", "close", "olive").stdout == "Closed and ordered from anna.\n"
+    assert "is already closed" in bert.run_failing("pool", "close", "olive")
+    assert "Cancelled by the organizer" in bert.invoke("pool", "close", "oil", "--off").stdout

@@ -16,7 +16,7 @@ def member(tmp_path: Path) -> NodeCli:
 
 
 def test_only_editor_can_write_guides(member: NodeCli) -> None:
-    assert "The co-op has no pages yet" in member.invoke("guide", "list").stdout
+    assert "The co-op has no guides yet" in member.invoke("guide", "list").stdout
     assert "Only an editor" in member.run_failing("guide", "write", member.write_file("# Boxes\nTake two.", "boxes.md"))
 
 
@@ -41,11 +41,11 @@ def test_guide_is_written_from_a_file(member: NodeCli, all_offices: None) -> Non
     assert "first" in output
     assert "Take two." in member.invoke("guide", "show", "our-boxes", "--version", "1").stdout
     assert [guide["number"] for guide in member.run_json("guide", "list")["guides"]] == [2]
-    assert "what the page is called" in member.run_failing("guide", "write", member.write_file("Take two."))
+    assert "The guide needs a title" in member.run_failing("guide", "write", member.write_file("Take two."))
     (member.work_dir / "bad").write_bytes(b"\xff\xfe")
-    assert "no text in UTF-8" in member.run_failing("guide", "write", str(member.work_dir / "bad"))
+    assert "not valid UTF-8" in member.run_failing("guide", "write", str(member.work_dir / "bad"))
     assert member.invoke("guide", "remove", "our-boxes").exit_code == 0
-    assert "no such page" in member.run_failing("guide", "show", "our-boxes")
+    assert "This guide does not exist" in member.run_failing("guide", "show", "our-boxes")
 
 
 def test_steward_grants_and_revokes_brand_license(member: NodeCli, all_offices: None) -> None:
@@ -59,7 +59,7 @@ def test_steward_grants_and_revokes_brand_license(member: NodeCli, all_offices: 
     assert member.invoke("brand", "forbid", "Valley Bread", "Mill").exit_code == 0
     assert member.run_json("brand", "list")["brands"][0]["licences"] == []
     assert member.invoke("brand", "remove", "Valley Bread").exit_code == 0
-    assert "no such brand" in member.run_failing("brand", "allow", "Valley Bread", "Mill")
+    assert "This brand does not exist" in member.run_failing("brand", "allow", "Valley Bread", "Mill")
 
 
 def test_only_steward_can_create_brand(member: NodeCli) -> None:

@@ -32,25 +32,25 @@ def host(tmp_path: Path) -> NodeCli:
 
 def test_help_shows_default_limits(host: NodeCli) -> None:
     output = host.invoke("host", "add", "--help").output
-    assert f"{DEFAULT_MAX_LISTINGS} without it" in output
-    assert f"{DEFAULT_MAX_DISK_MB} without it" in output
+    assert f"Default: {DEFAULT_MAX_LISTINGS}" in output
+    assert f"Default: {DEFAULT_MAX_DISK_MB}" in output
 
 
 def test_adding_sellers_requires_a_running_node(host: NodeCli) -> None:
     assert "No node is running" in host.run_failing("host", "add", "anna")
     assert "No node is running" in host.run_failing("host", "start", "mill")
     assert "No node is running" in host.run_failing("host", "unpack", "file", "anna")
-    assert host.run_json("host", "list")["sellers"][0]["standing"] == "does not run"
+    assert host.run_json("host", "list")["sellers"][0]["standing"] == "not running"
 
 
 @pytest.mark.parametrize("command", [("login",), ("start",), ("stop",), ("remove",), ("pack", "file")])
 def test_unknown_seller_is_reported(host: NodeCli, command: tuple[str, ...]) -> None:
     name, *args = command
-    assert "No seller is hosted here as 'smith'" in host.run_failing("host", name, "smith", *args)
+    assert "There is no hosted seller named 'smith'" in host.run_failing("host", name, "smith", *args)
 
 
 def test_removing_the_only_copy_of_keys_requires_a_flag(host: NodeCli) -> None:
-    assert "its keys are here and nowhere else" in host.run_failing("host", "remove", "mill")
+    assert "their keys exist only here" in host.run_failing("host", "remove", "mill")
     assert (host.home / "hosted" / "mill" / "keys.json").exists()
     assert host.run_json("host", "remove", "mill", "--for-good")["removed"]
     assert not (host.home / "hosted" / "mill").exists()
@@ -59,12 +59,12 @@ def test_removing_the_only_copy_of_keys_requires_a_flag(host: NodeCli) -> None:
 
 def test_exported_seller_cannot_be_started(host: NodeCli) -> None:
     existing = Path(host.write_file("something", "there"))
-    assert "exists already" in host.run_failing("host", "pack", "mill", str(existing))
-    assert TenantRegistry(DataDirectory(host.home)).get("mill").status is TenantStatus.OPEN, "nothing has happened"
+    assert "already exists" in host.run_failing("host", "pack", "mill", str(existing))
+    assert TenantRegistry(DataDirectory(host.home)).get("mill").status is TenantStatus.OPEN, "the status is unchanged"
     missing = host.work_dir / "nowhere" / "mill.coopnode"
     assert "No such file" in host.run_failing("host", "pack", "mill", str(missing))
     assert TenantRegistry(DataDirectory(host.home)).get("mill").status is TenantStatus.STOPPED, (
-        "it can be started again"
+        "the seller can be restarted"
     )
     assert host.run_json("host", "stop", "mill")["standing"] == "stopped"
     packed = host.run_json("host", "pack", "mill", str(host.work_dir / "mill.coopnode"))
@@ -80,14 +80,14 @@ def test_init_from_archive(host: NodeCli, tmp_path: Path) -> None:
     new = NodeCli(tmp_path / "new")
     assert "eight groups" in new.run_failing("init", "--from", str(file), "--code", "ABCD")
     assert "No such file" in new.run_failing("init", "--from", str(tmp_path / "other"), "--code", code)
-    assert "no archive" in new.run_failing("init", "--from", host.write_file("x" * 100), "--code", code)
-    assert "leave --passphrase out" in new.run_failing("init", "--from", str(file), "--passphrase")
-    assert "not a currency" in NodeCli(tmp_path / "third").run_failing(
+    assert "not an archive" in new.run_failing("init", "--from", host.write_file("x" * 100), "--code", code)
+    assert "--passphrase cannot be combined with --from" in new.run_failing("init", "--from", str(file), "--passphrase")
+    assert "is not a currency code" in NodeCli(tmp_path / "third").run_failing(
         "init", "--from", str(file), "--code", code, "--currency", "euro"
     )
     result = new.invoke("init", "--from", str(file), "--port", "8422", stdin=f"{code}\n")
-    assert "'Mill' is set up" in result.stdout
+    assert "Imported the node of 'Mill'" in result.stdout
     settings = (new.home / "config.toml").read_text()
     assert "port = 8422" in settings
     assert 'name = "Mill"' in settings
-    assert "There is a node in" in new.run_failing("init", "--from", str(file), "--code", code)
+    assert "Choose another directory with --home" in new.run_failing("init", "--from", str(file), "--code", code)

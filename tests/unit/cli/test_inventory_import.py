@@ -40,14 +40,14 @@ def test_unreadable_file_suggests_a_readable_location(member: NodeCli, monkeypat
 
     file = member.write_file(VALID_CSV)
     monkeypatch.setattr(Path, "open", deny_access)  # File permissions do not apply to root.
-    assert f"may not read {file}. Copy it to where it may" in member.run_failing("stock", "import", file)
+    assert f"cannot read {file}. Copy it to a readable location" in member.run_failing("stock", "import", file)
 
 
 def test_keep_going_imports_valid_rows(member: NodeCli) -> None:
     result = member.invoke("stock", "import", member.write_file(INVALID_CSV), "--keep-going")
     assert result.exit_code == 0
     assert result.stderr.startswith("row 3: ")
-    assert result.stdout == "2 articles imported, 2 bad rows left out.\n"
+    assert result.stdout == "2 articles imported, 2 bad rows skipped.\n"
     assert member.list_skus() == ["A1", "D4"]
 
 
@@ -65,7 +65,7 @@ def test_dry_run_changes_nothing(member: NodeCli) -> None:
         "     sku  title     price  stock  also changed",
         "new  A1   Bread  4.20 EUR     12",
         "new  B2   Flour  1.10 EUR    2.5",
-        "2 new, 0 changed, 0 not in the file, 0 the same. What is not in the file stays as it is.",
+        "2 new, 0 changed, 0 not in the file, 0 unchanged. Products not in the file are kept.",
         "2 articles would be imported.",
     ]
     assert "2 bad rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV), "--dry-run")
@@ -117,7 +117,7 @@ def test_import_replaces_matching_skus_and_keeps_others(member: NodeCli) -> None
 def test_file_with_only_invalid_rows(member: NodeCli) -> None:
     path = member.write_file(CSV_HEADER + "A1,,4.20,EUR,12\n")
     assert "1 bad row: nothing was changed" in member.run_failing("stock", "import", path)
-    assert member.invoke("stock", "import", path, "--keep-going").stdout == "0 articles imported, 1 bad row left out.\n"
+    assert member.invoke("stock", "import", path, "--keep-going").stdout == "0 articles imported, 1 bad row skipped.\n"
 
 
 def test_error_list_is_truncated(member: NodeCli) -> None:
@@ -130,11 +130,11 @@ def test_error_list_is_truncated(member: NodeCli) -> None:
 @pytest.mark.parametrize(
     ("content", "args", "cause"),
     [
-        ("one,two\n1,2\n", (), "no header row"),
+        ("one,two\n1,2\n", (), "no recognized header row"),
         ("", (), "empty"),
         ("<html>", (), "is a web page"),
-        (VALID_CSV, ("--format", "shopify"), "not a product export of Shopify"),
-        (VALID_CSV, ("--format", "lotus"), "not a format"),
+        (VALID_CSV, ("--format", "shopify"), "not a valid Shopify product export"),
+        (VALID_CSV, ("--format", "lotus"), "Unknown format"),
     ],
 )
 def test_unreadable_files_are_rejected(member: NodeCli, content: str, args: tuple[str, ...], cause: str) -> None:
@@ -142,8 +142,8 @@ def test_unreadable_files_are_rejected(member: NodeCli, content: str, args: tupl
 
 
 def test_missing_file_is_reported(member: NodeCli) -> None:
-    assert "There is no file" in member.run_failing("stock", "import", str(member.work_dir / "none.csv"))
-    assert "is a folder" in member.run_failing("stock", "import", str(member.work_dir))
+    assert "does not exist" in member.run_failing("stock", "import", str(member.work_dir / "none.csv"))
+    assert "is a directory" in member.run_failing("stock", "import", str(member.work_dir))
 
 
 def test_configured_currency_is_the_default(member: NodeCli) -> None:
@@ -212,20 +212,20 @@ def test_export_import_round_trip_changes_nothing(member: NodeCli, extension: st
 
 
 def test_invalid_export_target_is_reported(member: NodeCli) -> None:
-    assert "cannot be written" in member.run_failing("stock", "export", str(member.work_dir / "nowhere" / "stock.csv"))
-    assert "Name a format" in member.run_failing("stock", "export", str(member.work_dir / "stock"))
+    assert "Cannot write" in member.run_failing("stock", "export", str(member.work_dir / "nowhere" / "stock.csv"))
+    assert "Specify a format" in member.run_failing("stock", "export", str(member.work_dir / "stock"))
 
 
 POS_EXPORT = Path(__file__).parents[3] / "examples" / "formats" / "till-export.csv"
 
 
 def test_column_mapping_is_suggested_corrected_and_saved(member: NodeCli) -> None:
-    assert "Say which column is what (--map)" in member.run_failing("stock", "import", str(POS_EXPORT))
+    assert "Map the columns (--map)" in member.run_failing("stock", "import", str(POS_EXPORT))
     answers = "WGr=colour\nWGr=title\nWarenbezeichnung=title\n\n"
     result = member.invoke("stock", "import", str(POS_EXPORT), "--map", stdin=answers)
     assert result.exit_code == 0, result.stderr
     assert "VK brutto         price" in result.stdout
-    assert "'colour' is nothing that a column can be" in result.stderr
+    assert "'colour' is not a known field" in result.stderr
     assert result.stdout.endswith("3 articles imported.\n")
     assert member.list_skus() == ["4711", "4712", "4713"]
     second_file = member.write_file("Nr;Warenbezeichnung;VK brutto;Strichcode;Best.;WGr\n4714;Salz;1,20;;7;x\n")
@@ -235,7 +235,7 @@ def test_column_mapping_is_suggested_corrected_and_saved(member: NodeCli) -> Non
 
 def test_columns_can_be_mapped_with_options(member: NodeCli) -> None:
     path = member.write_file("x;y;z\nA1;Bread;4\n")
-    assert "names no column" in member.run_failing("stock", "import", path, "--column", "q=title")
+    assert "does not name a column" in member.run_failing("stock", "import", path, "--column", "q=title")
     assert member.invoke("stock", "import", path, "--column", "x=sku", "--column", "y=title").exit_code == 0
     assert member.list_skus() == ["A1"]
 
@@ -243,18 +243,18 @@ def test_columns_can_be_mapped_with_options(member: NodeCli) -> None:
 def test_sidecar_file_defines_column_mapping(member: NodeCli) -> None:
     path = member.write_file("x;y;z\nA1;Bread;4,20\n")
     member.write_file('"X" = "sku"\n"z" = "price"\n', "stock.csv.columns.toml")
-    assert "one column must be the name of the article" in member.run_failing("stock", "import", path)
+    assert "one column must be mapped to the product name" in member.run_failing("stock", "import", path)
     member.write_file('"X" = "sku"\n"Y" = "title"\n"z" = "price"\n', "stock.csv.columns.toml")
     assert member.invoke("stock", "import", path).exit_code == 0
     assert member.run_json("stock", "list")["articles"][0]["price"] == "4.20 EUR"
     member.write_file("=", "stock.csv.columns.toml")
-    assert "stock.csv.columns.toml cannot be read" in member.run_failing("stock", "import", path)
+    assert "Cannot read stock.csv.columns.toml" in member.run_failing("stock", "import", path)
 
 
 def test_inventory_file_sets_quantities_of_imported_products(member: NodeCli) -> None:
     products, inventory = (str(POS_EXPORT.with_name(f"shopify-{name}.csv")) for name in ("products", "inventory"))
     result = member.invoke("stock", "import", inventory)
-    assert "3 quantities left out: no article has that sku." in result.stderr
+    assert "3 quantities skipped: unknown SKU." in result.stderr
     assert member.list_skus() == []
     member.invoke("stock", "import", products)
     assert member.run_json("stock", "import", inventory)["said"] == 3

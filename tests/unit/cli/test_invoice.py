@@ -16,11 +16,11 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_invoice_settings_are_updated_incrementally(member: NodeCli) -> None:
     first = member.invoke("papers", "set", "--address", "Mill 1", "--city", "Berlin", "--country", "de")
-    assert "Most countries want this on an invoice too: tax number." in first.stderr
+    assert "Most countries also require the following on invoices: tax number." in first.stderr
     second = member.invoke("papers", "set", "--vat-id", "DE136695976", "--days", "0", "--automatic", "--prefix", "C-")
     assert second.stderr == ""
     output = member.invoke("papers", "show").stdout
-    for expected in ("name", "Mill", "Berlin", "DE136695976", "at once", "by itself when goods leave"):
+    for expected in ("name", "Mill", "Berlin", "DE136695976", "due immediately", "automatically on shipment"):
         assert expected in output
     member.invoke("papers", "set", "--prefix", "", "--by-hand")
     settings = member.run_json("papers", "show")
@@ -28,4 +28,6 @@ def test_invoice_settings_are_updated_incrementally(member: NodeCli) -> None:
 
 
 def test_iban_with_wrong_check_digits_is_rejected(member: NodeCli) -> None:
-    assert "a digit is wrong" in member.run_failing("papers", "set", "--iban", "DE89 3704 0044 0532 0130 01")
+    assert "the check digits do not match" in member.run_failing(
+        "papers", "set", "--iban", "DE89 3704 0044 0532 0130 01"
+    )

@@ -17,20 +17,20 @@ def member(tmp_path: Path) -> NodeCli:
 def test_valid_key_needs_no_recovery(member: NodeCli) -> None:
     status = member.run_json("key", "show")
     assert (status["state"], status["line"], status["check"]) == ("holds", None, None)
-    assert "It holds" in member.invoke("key", "show").stdout
+    assert "The key is valid" in member.invoke("key", "show").stdout
 
 
 def test_recovery_rejects_existing_member_and_bad_invitation(member: NodeCli, tmp_path: Path) -> None:
     invitation = member.run_json("coop", "invite", COOPNODE_PORT="9")["invitation"]  # Nothing listens on this port.
-    assert "belongs to the co-op 'Valley' already" in member.run_failing("key", "regain", invitation, "Mill")
+    assert "already belongs to the co-op 'Valley'" in member.run_failing("key", "regain", invitation, "Mill")
     fresh = NodeCli(tmp_path / "fresh").init_node(coop=False)
-    assert "not a whole invitation" in fresh.run_failing("key", "regain", invitation[:-9], "Mill")
-    assert "No member's node could be reached" in fresh.run_failing("key", "regain", invitation, "Mill")
+    assert "invalid or incomplete" in fresh.run_failing("key", "regain", invitation[:-9], "Mill")
+    assert "Could not reach any member's node" in fresh.run_failing("key", "regain", invitation, "Mill")
     assert fresh.run_json("key", "show")["state"] == "holds"
 
 
 def test_invalid_key_claim_and_election_options_are_rejected(member: NodeCli) -> None:
-    assert "Copy it again" in member.run_failing("vote", "propose", "New key", "--rekey", "coopnode-key:abc")
-    assert "leave --option out" in member.run_failing(
+    assert "Copy the whole line" in member.run_failing("vote", "propose", "New key", "--rekey", "coopnode-key:abc")
+    assert "--option cannot be used in an election" in member.run_failing(
         "vote", "propose", "Board", "--elect", "board", "--candidate", "Mill", "--option", "Mill"
     )

@@ -66,7 +66,7 @@ def test_products_stay_unpublished_until_there_is_a_coop(member: NodeCli) -> Non
     member.init_node(coop=False)
     result = member.invoke("stock", "import", member.write_file(VALID_CSV))
     assert result.exit_code == 0
-    assert "belongs to no co-op yet" in result.stderr
+    assert "a co-op yet" in result.stderr
     assert [entry["waits"] for entry in member.run_json("stock", "list")["articles"]] == [True, True]
     member.invoke("coop", "found", "Valley")
     listed = member.run_json("stock", "list")
@@ -84,17 +84,17 @@ def test_stock_import_list_set_remove(member: NodeCli) -> None:
         product = member.run_json("stock", "list")["articles"][0]
         assert (product["quantity"] or "") == expected
         assert product["available"] is (entered not in ("0", "out"))
-    assert "no longer" in member.invoke("stock", "remove", "A1").stdout
+    assert "Removed A1" in member.invoke("stock", "remove", "A1").stdout
     assert member.list_skus() == ["B2"]
-    assert "no article 'A1'" in member.run_failing("stock", "set", "A1", "3")
-    assert "no article 'A1'" in member.run_failing("stock", "remove", "A1")
+    assert "Product 'A1' is not in your inventory" in member.run_failing("stock", "set", "A1", "3")
+    assert "Product 'A1' is not in your inventory" in member.run_failing("stock", "remove", "A1")
 
 
 @pytest.mark.parametrize("quantity", ["many", "-- -3", "1.250", "1e9", "99999999999999999999", ""])
 def test_invalid_quantities_are_rejected(member: NodeCli, quantity: str) -> None:
     member.init_node()
     member.invoke("stock", "import", member.write_file(VALID_CSV))
-    assert "Give a number" in member.run_failing("stock", "set", "A1", "--", quantity.removeprefix("-- "))
+    assert "Enter a number" in member.run_failing("stock", "set", "A1", "--", quantity.removeprefix("-- "))
     assert member.run_json("stock", "list")["articles"][0]["quantity"] == "12"
 
 
@@ -157,10 +157,10 @@ def test_voting_in_a_single_member_coop(member: NodeCli) -> None:
     poll = proposed.stdout.splitlines()[-1]
     assert proposed.stderr == ""  # There are no other members to notify.
     assert "Voting begins on" in proposed.stdout
-    assert "Voting has not begun" in member.run_failing("vote", "cast", poll[:6], "yes")
+    assert "Voting has not started" in member.run_failing("vote", "cast", poll[:6], "yes")
     assert "One\nTwo" in member.invoke("vote", "show", poll[:8]).stdout
     assert [entry["state"] for entry in member.run_json("vote", "show")["proposals"]] == ["notice"]
-    assert "No proposal begins" in member.run_failing("vote", "show", "ffff")
+    assert "No proposal ID starts with" in member.run_failing("vote", "show", "ffff")
 
 
 def test_coop_create_show_invite(member: NodeCli) -> None:
@@ -168,13 +168,13 @@ def test_coop_create_show_invite(member: NodeCli) -> None:
     created = member.run_json("coop", "found", "Valley")
     assert "already" in member.run_failing("coop", "found", "Hill")
     assert created["coop_id"] in member.invoke("coop", "show").stdout
-    assert "free port" in member.run_failing("coop", "invite")
+    assert "random port" in member.run_failing("coop", "invite")
     invitation = member.invoke("coop", "invite", "--uses", "2", COOPNODE_PORT="8420").stdout.strip()
     assert member.run_json("coop", "invite", COOPNODE_PORT="8420")["endpoints"] == ["http://127.0.0.1:8420"]
     assert "already" in member.run_failing("coop", "join", invitation)
     joiner = NodeCli(member.work_dir / "other").init_node(coop=False)
-    assert "not a whole invitation" in joiner.run_failing("coop", "join", invitation[:-3])
-    assert "not a whole invitation" in joiner.run_failing("coop", "join", "nonsense")
+    assert "invalid or incomplete" in joiner.run_failing("coop", "join", invitation[:-3])
+    assert "invalid or incomplete" in joiner.run_failing("coop", "join", "nonsense")
 
 
 def test_profile_status_takeover_publish(member: NodeCli) -> None:
@@ -207,8 +207,8 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
     assert after["member"] == before["member"]
     assert after["own_head"]["epoch"] == 2 * EPOCHS_PER_KEY
     assert second.list_skus() == ["A1", "B2"]
-    assert "Check the sheet" in second.run_failing("key", "rotate", "--recovery", stdin=f"{recovery[:-1]}2\n")
-    assert "Check the sheet" in second.run_failing(
+    assert "Check the recovery sheet" in second.run_failing("key", "rotate", "--recovery", stdin=f"{recovery[:-1]}2\n")
+    assert "Check the recovery sheet" in second.run_failing(
         "key", "rotate", "--recovery", stdin=f"{recovery}\n"
     )  # A recovery key works only once.
 
@@ -227,9 +227,9 @@ def test_encrypted_keys_require_the_passphrase(member: NodeCli) -> None:
 
 def test_status_shows_replica_mode(member: NodeCli) -> None:
     member.init_node()
-    assert "Keeps" not in member.invoke("status").stdout
+    assert "Replica" not in member.invoke("status").stdout
     light = member.invoke("status", COOPNODE_REPLICA="light")
-    assert "Keeps: heads only (replica = light), no other member's catalogue" in light.stdout
+    assert "Replica: light (heads only, no other catalogs)" in light.stdout
     scoped = member.invoke(
         "status",
         COOPNODE_REPLICA="scoped",
@@ -239,11 +239,11 @@ def test_status_shows_replica_mode(member: NodeCli) -> None:
         COOPNODE_REPLICA_MAX_RECORDS="5000",
     )
     assert (
-        "Keeps: a part (replica = scoped): members Harbour Tools; regions DE, 52.52,13.40,30; collections listing; "
-        "no catalogue of more than 5,000 records." in scoped.stdout
+        "Replica: scoped: members Harbour Tools; regions DE, 52.52,13.40,30; collections listing; catalogs of "
+        "up to 5,000 records." in scoped.stdout
     )
-    assert "Of 0 other members 0 are here whole, 0 of 0 records." in scoped.stdout
-    assert "Setting 'replica_members': no member is called 'Harbour Tools'" in scoped.stderr
+    assert "0 of 0 other members fully replicated, 0 of 0 records." in scoped.stdout
+    assert "Setting 'replica_members': no known member has the name or ID prefix 'Harbour Tools'" in scoped.stderr
     assert "must be" in member.run_failing("status", COOPNODE_REPLICA="some")
     assert "is not a region" in member.run_failing(
         "status", COOPNODE_REPLICA="scoped", COOPNODE_REPLICA_REGIONS="Bavaria"

@@ -47,11 +47,12 @@ def test_accepting_orders_requires_a_running_node(market: OrderEnvironment) -> N
 def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     order = market.buy()
     anna = open_offline_cli(market, "anna")
-    assert "Accept it" in anna.invoke("order", "list", "--waiting").stdout
+    assert "Accept order" in anna.invoke("order", "list", "--waiting").stdout
     output = anna.invoke("order", "accept", order[:6], "--line", "flour=2", "--line", "salt").stdout
     number = anna.run_json("order", "show", order[:6])["number"]
     assert (
-        output == f"Accepted as {number}: 2 × Flour 1 kg, 2 × Salt.\nOrder {number}: accepted. Next: pack and send.\n"
+        output
+        == f"Accepted as order {number}: 2 × Flour 1 kg, 2 × Salt.\nOrder {number}: accepted. Next: ship order.\n"
     )
     assert f"2 for {number}" in anna.invoke("order", "pick").stdout
     assert anna.invoke("order", "send", number, "--line", "flour", "--carrier", "Post").exit_code == 0
@@ -62,31 +63,31 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
     assert [line["packed"] for line in details["lines"]] == [2, 2]
     assert (details["status"], details["paid"]["minor"], len(details["parcels"])) == ("sent", 700, 2)
     text = anna.invoke("order", "show", number).stdout
-    assert "Parcel 1 is on its way: 2 × Flour 1 kg" in text
+    assert "Shipment 1 is on its way: 2 × Flour 1 kg" in text
     assert "Thank you!" in text
-    assert "On its way to bert since" in anna.invoke("letters").stdout
+    assert "Sending to bert since" in anna.invoke("letters").stdout
     assert len(anna.run_json("letters")["letters"]) == 5
     assert [relay["member_name"] for relay in anna.run_json("letters")["relays"]] == ["bert"]
     assert anna.invoke("order", "complete", number).stdout == f"Order {number}: completed.\n"
-    assert "are gone" in anna.invoke("order", "erase", number).stdout
+    assert "Erased the name and address" in anna.invoke("order", "erase", number).stdout
     assert anna.run_json("order", "show", number)["person"] == {}
 
 
 def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment) -> None:
     bert = open_offline_cli(market, "bert")
     output = bert.invoke("order", "buy", "anna", "flour=2", "salt", "--name", "Clara", "--country", "ch").stdout
-    assert output.startswith("Asked anna.")
+    assert output.startswith("Request sent to anna.")
     (order,) = bert.run_json("order", "list", "--bought", "--show", "offers")["orders"]
     assert "Clara" not in str(order)
     market.net.start("bert")
     market.post.deliver_all()
     bert = open_offline_cli(market, "bert")
-    assert "is not among the ways of delivery: parcel, pick-up" in bert.run_failing(
+    assert "is not an available shipping method: parcel, pick-up" in bert.run_failing(
         "order", "confirm", order["thread"], "--way", "drone"
     )
     assert bert.invoke("order", "confirm", order["thread"], "--reference", "B-7").exit_code == 0
     assert bert.invoke("order", "pay", order["thread"], "--how", "cash").exit_code == 0
-    assert "cannot be said now" in bert.run_failing("order", "receive", order["thread"])
+    assert "not possible now" in bert.run_failing("order", "receive", order["thread"])
     market.net.start("bert")
     market.post.deliver_all()
     market.send_event("anna", order["thread"], "accept")
@@ -131,19 +132,19 @@ def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
     assert {(row["sku"], row["packs"], row["amount"]) for row in rows} == {
         *(("flour", "2", "5.00"), ("salt", "1", "1.00"), ("delivery", "1", "0.00"))
     }
-    assert "'=1+1" in {row["buyer"] for row in rows}, "no spreadsheet runs what a buyer has typed"
+    assert "'=1+1" in {row["buyer"] for row in rows}, "customer input must not run as a spreadsheet formula"
 
 
 @pytest.mark.usefixtures("assume_synced")
 @pytest.mark.parametrize(
     ("args", "message"),
     [
-        (("show", "2027-99999"), "There is no order '2027-99999'"),
-        (("accept", "ORDER", "--line", "sugar"), "'sugar' is not in this order. It has: flour, salt."),
-        (("accept", "ORDER", "--line", "flour=9"), "This cannot be said now"),
-        (("complete", "ORDER"), "This cannot be said now"),
+        (("show", "2027-99999"), "Order '2027-99999' does not exist"),
+        (("accept", "ORDER", "--line", "sugar"), "'sugar' is not in this order. Its SKUs are: flour, salt."),
+        (("accept", "ORDER", "--line", "flour=9"), "This action is not possible now"),
+        (("complete", "ORDER"), "This action is not possible now"),
         (("paid", "ORDER", "--amount", "much"), "much"),
-        (("buy", "nobody", "flour"), "Nobody is called 'nobody'"),
+        (("buy", "nobody", "flour"), "No member is named 'nobody'"),
     ],
 )
 def test_invalid_order_commands_are_reported(market: OrderEnvironment, args: tuple[str, ...], message: str) -> None:

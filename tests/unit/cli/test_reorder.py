@@ -14,27 +14,29 @@ def test_low_stock_becomes_a_shopping_list(tmp_path: Path) -> None:
     for sku, title in (("RYE", "Rye flour, 1 kg"), ("PEN", "Marker"), ("OAT", "Oats")):
         gtin = ("--gtin", GTIN) if sku == "PEN" else ()
         assert member.invoke("stock", "add", sku, title, "--quantity", "6", *gtin).exit_code == 0
-    assert "you buy: 25 kg rye flour" in member.invoke("reorder", "set", "RYE", "5", "--buy", "25 kg rye flour").stdout
-    assert f"you buy: 24 x {GTIN}" in member.invoke("reorder", "set", "PEN", "5.5", "--lot", "24").stdout
+    assert "reorder: 25 kg rye flour" in member.invoke("reorder", "set", "RYE", "5", "--buy", "25 kg rye flour").stdout
+    assert f"reorder: 24 x {GTIN}" in member.invoke("reorder", "set", "PEN", "5.5", "--lot", "24").stdout
     assert member.invoke("reorder", "set", "OAT", "0").exit_code == 0
-    assert "0 of 3 articles to be bought again." in member.invoke("reorder", "list").stdout
+    assert "0 of 3 articles to reorder." in member.invoke("reorder", "list").stdout
     assert member.run_json("reorder", "list")["list"] == ""
     for sku in ("RYE", "PEN"):
         assert member.invoke("stock", "set", sku, "5").exit_code == 0
     assert member.invoke("reorder", "list", "--only-list").stdout == f"24 x {GTIN}\n25 kg rye flour\n"
     assert member.invoke("stock", "set", "OAT", "out").exit_code == 0
-    assert member.run_json("reorder", "list")["list"].splitlines()[0] == "1 x Oats", "who does not count says so"
+    assert member.run_json("reorder", "list")["list"].splitlines()[0] == "1 x Oats", (
+        "an untracked product marked out of stock is reordered"
+    )
     assert member.invoke("reorder", "remove", "OAT").exit_code == 0
     assert "'OAT' has no reorder point" in member.run_failing("reorder", "remove", "OAT")
 
 
 def test_invalid_input_is_reported(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    assert "no article 'NONE'" in member.run_failing("reorder", "set", "NONE", "5")
-    assert "no article ' '" in member.run_failing("reorder", "set", " ", "5")
+    assert "Product 'NONE' is not in your inventory" in member.run_failing("reorder", "set", "NONE", "5")
+    assert "Product ' ' is not in your inventory" in member.run_failing("reorder", "set", " ", "5")
     assert member.invoke("stock", "add", "RYE", "Rye").exit_code == 0
     assert "is not a number" in member.run_failing("reorder", "set", "RYE", "few")
-    assert "cannot be bought" in member.run_failing("reorder", "set", "RYE", "5", "--buy", "...")
+    assert "not a valid shopping list line" in member.run_failing("reorder", "set", "RYE", "5", "--buy", "...")
     assert "from 1 to 1,000,000" in member.run_failing("reorder", "set", "RYE", "5", "--lot", "1000001")
-    assert "Say what it is" in member.run_failing("stock", "add", "PEN")
+    assert "Enter a title" in member.run_failing("stock", "add", "PEN")
     assert "No node is running" in member.run_failing("stock", "add", "PEN", "--gtin", GTIN)

@@ -9,9 +9,11 @@ from tests.unit.cli.runner import NodeCli
 
 def test_request_is_posted_updated_and_withdrawn(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    assert member.invoke("wanted", "add", "200 kg rye", "--text", "organic").stdout == "Wanted: rye\n"
+    assert member.invoke("wanted", "add", "200 kg rye", "--text", "organic").stdout == "Posted request: rye\n"
     assert member.invoke("wanted", "add", "1 plough", "--days", "1").exit_code == 0
-    assert member.invoke("wanted", "add", "300 kg Rye").exit_code == 0, "the same thing again: another word about it"
+    assert member.invoke("wanted", "add", "300 kg Rye").exit_code == 0, (
+        "a request for the same product replaces the earlier one"
+    )
     requests = member.run_json("wanted", "list")["wanted"]
     assert [(request["title"], request["amount"]) for request in requests] == [
         ("Rye", "300\u00a0kg"),
@@ -19,7 +21,7 @@ def test_request_is_posted_updated_and_withdrawn(tmp_path: Path) -> None:
     ]
     assert "2 things wanted." in member.invoke("wanted", "list").stdout
     assert member.invoke("wanted", "remove", "rye").exit_code == 0
-    assert "You are not looking for 'rye'" in member.run_failing("wanted", "remove", "rye")
+    assert "You have no request for 'rye'" in member.run_failing("wanted", "remove", "rye")
     assert member.invoke("wanted", "remove", requests[1]["key"]).exit_code == 0
     assert "0 things wanted." in member.invoke("wanted", "list").stdout
     assert "such as: 200 kg rye" in member.run_failing("wanted", "add", "...")
@@ -33,16 +35,16 @@ def test_requests_have_a_purpose_and_help_is_listed_separately(tmp_path: Path) -
     (energy,) = [request for request in member.run_json("wanted", "list")["wanted"] if not request["kind"]]
     assert (energy["purpose"], energy["budget"]["text"], energy["where"]) == ("Halve the bill", "12000.00 EUR", "Basel")
     output = member.invoke("wanted", "list").stdout
-    assert "Basel" in output.partition("Help that is offered:")[0]
-    assert "connecting tills" in output.partition("Help that is offered:")[2]
+    assert "Basel" in output.partition("Help offered:")[0]
+    assert "connecting tills" in output.partition("Help offered:")[2]
     assert "such as 1200 EUR" in member.run_failing("wanted", "add", "rye", "--budget", "much")
-    assert "more than 2 decimals" in member.run_failing("wanted", "add", "rye", "--budget", "1.234567 EUR")
+    assert "too many decimals: EUR allows 2" in member.run_failing("wanted", "add", "rye", "--budget", "1.234567 EUR")
 
 
 def test_responses_are_listed_and_unknown_members_rejected(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    assert "0 answers to what you look for." in member.invoke("wanted", "answers").stdout
+    assert "0 answers to your requests." in member.invoke("wanted", "answers").stdout
     assert member.run_json("wanted", "answers") == {"answers": [], "given": []}
-    assert "Nobody is called 'bakery'" in member.run_failing("wanted", "answer", "bakery", "rye", "--text", "Here")
-    assert "Nobody is called 'solar'" in member.run_failing("wanted", "meet", "solar")
-    assert "Nobody is called 'solar'" in member.run_failing("wanted", "ask", "Energy", "solar", "--goal", "Less")
+    assert "No member is named 'bakery'" in member.run_failing("wanted", "answer", "bakery", "rye", "--text", "Here")
+    assert "No member is named 'solar'" in member.run_failing("wanted", "meet", "solar")
+    assert "No member is named 'solar'" in member.run_failing("wanted", "ask", "Energy", "solar", "--goal", "Less")

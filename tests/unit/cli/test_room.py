@@ -38,7 +38,7 @@ def sole_member(tmp_path: Path) -> NodeCli:
     """Return a member who is the only participant of a room with an agreed goal."""
     member = NodeCli(tmp_path).init_node()
     args = ("--goal", "Halve it", "--measure", MEASURE, "--budget", "12000 EUR", "--problem", "The oven")
-    assert "is open: Energy\nLet others in" in member.invoke("room", "open", "Energy", *args).stdout
+    assert "is open: Energy\nInvite participants" in member.invoke("room", "open", "Energy", *args).stdout
     return member
 
 
@@ -63,9 +63,9 @@ def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
         return result.stdout
 
     output = run_room_command("scenario", "Panels", "--row", "panels = 20 | 25 | 30", "--row", "a = panels*2")
-    assert re.search(r"panels +20 +25 +30\na +40 +50 +60 +panels\*2", output), "rows stay in their order"
+    assert re.search(r"panels +20 +25 +30\na +40 +50 +60 +panels\*2", output), "rows keep their order"
     assert "Chosen. Scenario" in run_room_command("choose", "panels", "--why", "cheap")
-    task = extract_key(run_room_command("task", "Mend the roof", "--who", "bakery", "--due", "2027-01-20"))
+    task = extract_key(run_room_command("task", "Repair the roof", "--who", "bakery", "--due", "2027-01-20"))
     assert "Task " in run_room_command(
         "task", "Mount", "--after", task, "--milestone", "--needs", "25 panels", "--needs", "cable"
     )
@@ -76,7 +76,7 @@ def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
     assert "One is dark" in run_room_command("issue", "One is dark")
     assert "One is dark" in run_room_command("issue", "--key", "one", "--answer", "A plug")
     assert "Old oven" in run_room_command("offer", "Old oven", "--price", "free", "--goods", "A1")
-    assert run_room_command("say", "About the roof", "--about", task) == "Said in Energy.\n"
+    assert run_room_command("say", "About the roof", "--about", task) == "Posted in Energy.\n"
 
     details = bakery.invoke("room", "show", "energy").stdout
     for text in (
@@ -84,43 +84,46 @@ def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
         "Signed by bakery, solar.",
         "25 %",
         "Panels (chosen: cheap)",
-        "open, waits for Mend the roof, milestone",
-        "not answered",
+        "open, waits for Repair the roof, milestone",
+        "pending",
         "solved",
         "1.50",
         f"bakery (about {task}): About the roof",
         "solar: Hello\n      all",
     ):
         assert text in details
-    assert bakery.run_json("room", "list")["rooms"][0]["news"] == [], "what was seen is no news"
+    assert bakery.run_json("room", "list")["rooms"][0]["news"] == [], "viewing the room clears its unread items"
     assert "last 1 of 2" in bakery.invoke("room", "show", "energy", "--talk", "1").stdout
 
-    assert "off the page" in bakery.invoke("room", "drop", "energy", "mount").stdout
-    assert "still count on you" in bakery.run_failing("room", "forget", "energy")
+    assert "was removed" in bakery.invoke("room", "drop", "energy", "mount").stdout
+    assert "Leave or close the room" in bakery.run_failing("room", "forget", "energy")
     assert "Closed: Energy" in bakery.invoke("room", "close", "energy", "not-reached", "Too dark").stdout
     assert "the buyer has closed this goal" in bakery.run_failing("room", "task", "energy", "One more")
     assert "not reached. Too dark" in bakery.invoke("room", "show", "energy").stdout
-    assert bakery.invoke("room", "next", "energy", "Less waste").stdout == "It goes on: Less waste\n"
-    assert "Before: Energy, not reached" in bakery.invoke("room", "show", "less").stdout
+    assert bakery.invoke("room", "next", "energy", "Less waste").stdout == "Next goal started: Less waste\n"
+    assert "Previous goal: Energy, not reached" in bakery.invoke("room", "show", "less").stdout
 
 
 def test_seller_responds_to_pending_items(house: RoomEnvironment) -> None:
     room = house.open_room("bakery", "solar", goal=GOAL)
     house.perform("bakery", room, "promise", {"text": "Ready", "who": "solar"})
     solar = open_offline_cli(house, "solar")
-    assert "your signature, your word on a promise" in solar.invoke("room", "list").stdout
-    assert "Waits for you: goal and measures" in solar.invoke("room", "show", "energy").stdout
+    assert "your signature, promise confirmation" in solar.invoke("room", "list").stdout
+    assert "Action needed: approve or decline the goal and measures" in solar.invoke("room", "show", "energy").stdout
     assert "missing: solar" in solar.invoke("room", "show", "energy").stdout
-    assert "Say why not" in solar.run_failing("room", "take", "energy", "ready", "--no")
-    assert "You do not deliver it" in solar.invoke("room", "take", "energy", "ready", "--no", "--why", "Ill").stdout
-    assert "not taken on: Ill" in solar.invoke("room", "show", "energy").stdout
-    assert "You have said no" in solar.invoke("room", "decline", "energy", "Too late in the year").stdout
-    assert "too: bakery" in solar.invoke("room", "propose", "energy", "Halve it", "--budget", "9000 EUR").stdout
-    assert "proposed already" in solar.run_failing("room", "propose", "energy")
+    assert "Enter a reason for declining" in solar.run_failing("room", "take", "energy", "ready", "--no")
+    assert "Promise declined" in solar.invoke("room", "take", "energy", "ready", "--no", "--why", "Ill").stdout
+    assert "declined: Ill" in solar.invoke("room", "show", "energy").stdout
+    assert "Proposal declined" in solar.invoke("room", "decline", "energy", "Too late in the year").stdout
+    assert (
+        "Still waiting for: bakery"
+        in solar.invoke("room", "propose", "energy", "Halve it", "--budget", "9000 EUR").stdout
+    )
+    assert "already been proposed" in solar.run_failing("room", "propose", "energy")
     assert "only the buyer can invite" in solar.run_failing("room", "invite", "energy", "solange")
     assert "You have left Energy" in solar.invoke("room", "leave", "energy", "--why", "Ill").stdout
-    assert "not in this room any more" in solar.run_failing("room", "say", "energy", "One more word")
-    assert "You are not in this room any more" in solar.invoke("room", "show", "energy").stdout
+    assert "no longer in this room" in solar.run_failing("room", "say", "energy", "One more word")
+    assert "You are no longer in this room" in solar.invoke("room", "show", "energy").stdout
     assert solar.invoke("room", "forget", "energy").exit_code == 0
     assert "0 rooms." in solar.invoke("room", "list").stdout
 
@@ -130,53 +133,53 @@ def test_buyer_adds_and_removes_participants(house: RoomEnvironment) -> None:
     bakery = open_offline_cli(house, "bakery")
     assert "sol" in bakery.run_failing("room", "invite", "energy", "sol")
     args = ("solange", "--role", "expert", "--without-talk")
-    assert bakery.invoke("room", "invite", "energy", *args).stdout == "In Energy now: bakery, solange.\n"
-    assert "Name either" in bakery.run_failing("room", "invite", "energy")
+    assert bakery.invoke("room", "invite", "energy", *args).stdout == "Participants in Energy: bakery, solange.\n"
+    assert "Specify either" in bakery.run_failing("room", "invite", "energy")
     result = bakery.invoke("room", "invite", "energy", "--guest", "Solveig Lind", "--role", "partner")
     first = result.stdout.splitlines()[-1]
     assert "/room/" in first
     assert "public_url" in result.stderr
     assert bakery.run_json("room", "link", "energy", "Solveig Lind")["link"] not in first
     assert "/room/" in bakery.invoke("room", "link", "energy", "Solveig Lind").stdout
-    assert "has no guest" in bakery.run_failing("room", "link", "energy", "solange")
-    assert "Several people" in bakery.run_failing("room", "task", "energy", "Measure", "--who", "sol")
+    assert "No guest 'solange'" in bakery.run_failing("room", "link", "energy", "solange")
+    assert "Several participants" in bakery.run_failing("room", "task", "energy", "Measure", "--who", "sol")
     assert "guest of bakery" in bakery.invoke("room", "show", "energy").stdout
-    assert bakery.invoke("room", "remove", "energy", "solv").stdout == "In Energy now: bakery, solange.\n"
-    assert "Nobody in this room is called 'solv'" in bakery.run_failing("room", "remove", "energy", "solv")
-    assert "You are the buyer" in bakery.run_failing("room", "leave", "energy")
+    assert bakery.invoke("room", "remove", "energy", "solv").stdout == "Participants in Energy: bakery, solange.\n"
+    assert "No participant is named 'solv'" in bakery.run_failing("room", "remove", "energy", "solv")
+    assert "The buyer cannot leave" in bakery.run_failing("room", "leave", "energy")
 
 
 @pytest.mark.parametrize(
     ("args", "message"),
     [
-        (("say", "energy", " "), "Write what you want to say"),
-        (("say", "nowhere", "Hello"), "There is no room 'nowhere'"),
-        (("open", " "), "Say in a few words"),
+        (("say", "energy", " "), "Enter a message"),
+        (("say", "nowhere", "Hello"), "Room 'nowhere' not found"),
+        (("open", " "), "Enter a short title"),
         (("open", "More", "--invite", "nobody"), "nobody"),
-        (("open", "More", "--budget", "12 EUR"), "Say what shall be reached"),
-        (("propose", "energy"), "agreed on already"),
+        (("open", "More", "--budget", "12 EUR"), "Enter a goal"),
+        (("propose", "energy"), "already been agreed"),
         (("propose", "energy", "--budget", "12"), "with its currency"),
         (("propose", "energy", "--budget", "-12 EUR"), "is negative"),
-        (("propose", "energy", "--measure", "less"), "Write a measure like this"),
-        (("propose", "energy", "--measure", "A: 1 -> 2 by 2027-13-01"), "Write the day like"),
-        (("agree", "energy"), "No proposal waits"),
-        (("decline", "energy", "No"), "No proposal waits"),
-        (("task", "energy"), "Say what is to be done"),
-        (("task", "energy", "Roof", "--who", "nobody"), "Nobody in this room is called 'nobody'"),
-        (("task", "energy", "Roof", "--due", "soon"), "Write the day like"),
-        (("task", "energy", "Roof", "--due", "1900-01-01"), "too long ago"),
+        (("propose", "energy", "--measure", "less"), "Enter a metric in this form"),
+        (("propose", "energy", "--measure", "A: 1 -> 2 by 2027-13-01"), "Enter the date in the form"),
+        (("agree", "energy"), "No proposal is waiting"),
+        (("decline", "energy", "No"), "No proposal is waiting"),
+        (("task", "energy"), "Enter a title for the task"),
+        (("task", "energy", "Roof", "--who", "nobody"), "No participant is named 'nobody'"),
+        (("task", "energy", "Roof", "--due", "soon"), "Enter the date in the form"),
+        (("task", "energy", "Roof", "--due", "1900-01-01"), "too far in the past"),
         (("task", "energy", "--key", "ffff"), "There is no task 'ffff'"),
         (("reading", "energy", "much"), "is not a number"),
-        (("reading", "energy", "12", "--measure", "water"), "Say which measure: Energy"),
-        (("hours", "energy", "0"), "how many hours"),
-        (("hours", "energy", "1000"), "how many hours"),
-        (("scenario", "energy", "--row", "a = 1"), "Give the scenario a name"),
-        (("scenario", "energy", "A", "--row", "a"), "is no line of a table"),
-        (("scenario", "energy", "A", "--row", "a = 1", "--row", "a = 2"), "stands in the table twice"),
+        (("reading", "energy", "12", "--measure", "water"), "Choose a metric: Energy"),
+        (("hours", "energy", "0"), "number of hours"),
+        (("hours", "energy", "1000"), "number of hours"),
+        (("scenario", "energy", "--row", "a = 1"), "Enter a name for the scenario"),
+        (("scenario", "energy", "A", "--row", "a"), "is not a valid row"),
+        (("scenario", "energy", "A", "--row", "a = 1", "--row", "a = 2"), "appears twice in the table"),
         (("choose", "energy", "A"), "There is no scenario 'A'"),
         (("drop", "energy", "x"), "There is nothing 'x'"),
-        (("close", "energy", "reached", ""), "Say in a word why"),
-        (("next", "energy", "More"), "the goal before has not ended"),
+        (("close", "energy", "reached", ""), "Briefly explain the outcome"),
+        (("next", "energy", "More"), "the current goal is still open"),
     ],
 )
 def test_invalid_room_commands_fail_without_changes(sole_member: NodeCli, args: tuple[str, ...], message: str) -> None:
@@ -189,7 +192,7 @@ def test_invalid_room_commands_fail_without_changes(sole_member: NodeCli, args: 
 def test_scenario_reports_evaluation_and_input_errors(sole_member: NodeCli) -> None:
     table = sole_member.write_file("cost = 8000\nsaved = 0\nyears = cost / saved\n", "table.txt")
     output = sole_member.invoke("room", "scenario", "energy", "Panels", "--table", table).stdout
-    assert "It divides by zero." in output
+    assert "Division by zero." in output
     assert sole_member.invoke("room", "scenario", "energy", "--key", "panels", "--row", "saved = 800").exit_code == 0
     rows = sole_member.run_json("room", "show", "energy")["scenarios"][0]["rows"]
     assert [(entry["name"], entry["likely"]) for entry in rows] == [("cost", "8000"), ("saved", "800"), ("years", "10")]
@@ -201,12 +204,12 @@ def test_scenario_reports_evaluation_and_input_errors(sole_member: NodeCli) -> N
     assert sole_member.invoke("room", *args, stdin="cost = 1 / 0").exit_code == 0
     assert re.search(r"cost +8000 +\?\nsaved +800\n", sole_member.invoke("room", "show", "energy").stdout)
     (sole_member.work_dir / "picture").write_bytes(b"\xff\xfe\x00\x01")
-    assert "is no text" in sole_member.run_failing(
+    assert "is not UTF-8 text" in sole_member.run_failing(
         "room", "scenario", "energy", "B", "--table", str(sole_member.work_dir / "picture")
     )
     rows = sole_member.write_file("\n".join(f"r{number} = 1" for number in range(61)))
     assert "at most 60 rows" in sole_member.run_failing("room", "scenario", "energy", "B", "--table", rows)
-    assert "too long" in sole_member.run_failing(
+    assert "too large" in sole_member.run_failing(
         "room", "scenario", "energy", "B", "--table", sole_member.write_file("a" * 100_001)
     )
 
@@ -219,7 +222,8 @@ def test_exact_title_wins_over_prefix_match(sole_member: NodeCli) -> None:
 
 def test_proposal_keeps_omitted_fields(sole_member: NodeCli) -> None:
     assert (
-        "All have signed" in sole_member.invoke("room", "propose", "energy", "--problem", "", "--why", "Solved").stdout
+        "Everyone has signed"
+        in sole_member.invoke("room", "propose", "energy", "--problem", "", "--why", "Solved").stdout
     )
     terms = sole_member.run_json("room", "show", "energy")["terms"]
     assert (terms["goal"], terms["problem"], terms["budget"]["text"]) == ("Halve it", "", "12000.00 EUR")
@@ -253,7 +257,7 @@ def test_conflicting_edits_are_shown(house: RoomEnvironment) -> None:
     house.net.clock.tick(60)
     house.post.deliver_all()
     details = open_offline_cli(house, "bakery").invoke("room", "show", "energy").stdout
-    assert "== Written at the same time" in details
+    assert "== Conflicting edits" in details
     assert re.search(r"\(Roof\): (bakery|solar) wrote '2027-01-2[58]' for 'until'", details)
 
 
@@ -266,7 +270,7 @@ def test_progress_and_date_formatting_handle_edge_cases() -> None:
     same: dict[str, Any] = {"from": "5", "to": "5", "now": "7"}
     assert format_progress(same) == ""
     assert format_progress({"from": "10", "to": "0", "now": "12"}) == "-20 %"
-    assert format_day(2**53) == "far away"
+    assert format_day(2**53) == "out of range"
 
 
 def test_guide_documents_every_action() -> None:

@@ -33,7 +33,7 @@ def test_run_serves_until_stopped(member: NodeCli) -> None:
         with urlopen(f"{status['url']}/api/v1/members") as response:
             assert [entry["name"] for entry in json.load(response)["members"]] == ["Mill"]
         assert f"running at {status['url']}" in member.invoke("status").stdout
-        assert "running already" in member.run_failing("run")
+        assert "is already running" in member.run_failing("run")
         assert member.run_json("stop") == {"stopped": True}
         assert process.wait(60) == 0
         assert "No node is running" in member.run_failing("stop")
@@ -65,7 +65,7 @@ def test_stock_commands_use_the_running_node(member: NodeCli) -> None:
         assert [entry["sku"] for entry in member.run_json("search", "bread")["listings"]] == ["A1"]
         assert member.invoke("stock", "set", "A1", "2.5").exit_code == 0
         assert member.run_json("stock", "list")["articles"][0]["quantity"] == "2.5"
-        assert "no article 'Q9'" in member.run_failing("stock", "set", "Q9", "1")
+        assert "Product 'Q9' is not in your inventory" in member.run_failing("stock", "set", "Q9", "1")
         assert "2 bad rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV))
         assert member.list_skus() == ["A1", "B2"]
         assert member.invoke("stock", "import", member.write_file(INVALID_CSV), "--keep-going").exit_code == 0
@@ -80,7 +80,7 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         assert "0 peers" in member.invoke("peers").stdout
         poll = member.run_json("vote", "propose", "Open on Mondays?", "--closes", "10m")["id"][:8]
         wait_until(lambda: bool(member.run_json("vote", "show", poll)["state"] == "notice"))
-        assert "Voting has not begun" in member.run_failing("vote", "cast", poll, "yes")
+        assert "Voting has not started" in member.run_failing("vote", "cast", poll, "yes")
         assert len(member.run_json("vote", "show")["proposals"]) == 1
         assert member.run_json("coop", "invite")["endpoints"] == [member.run_json("status")["url"]]
         assert member.run_json("coop", "show")["coop"] == "Valley"
@@ -136,11 +136,11 @@ def test_invalid_rpc_calls_are_reported(member: NodeCli) -> None:
     with member.run_node():
         client = SocketRpcClient.find(DataDirectory(member.home))
         assert client is not None
-        with pytest.raises(NodeError, match="not an operation"):
+        with pytest.raises(NodeError, match="Unknown operation"):
             client.call("frobnicate")
-        with pytest.raises(NodeError, match="did not understand"):
+        with pytest.raises(NodeError, match="Invalid request"):
             client.call("stock.list", sideways=True)
-    with pytest.raises(NodeError, match="stopped before it answered"):
+    with pytest.raises(NodeError, match="stopped before responding"):
         client.call("status")
 
 
@@ -169,7 +169,7 @@ def test_node_output_is_plain_text(member: NodeCli) -> None:
 
 
 def test_status_watch_streams_updates(member: NodeCli) -> None:
-    assert "does not run" in member.run_failing("status", "--watch")
+    assert "not running" in member.run_failing("status", "--watch")
     with member.run_node():
         process = member.spawn("status", "--watch", "--json")
         assert process.stdout is not None

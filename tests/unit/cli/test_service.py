@@ -88,7 +88,7 @@ def test_root_installs_service_under_an_account(machine: FakeSystem, member: Nod
     unit = (machine.units / "mill.service").read_text()
     assert f"\nUser={CURRENT_USER}\n" in unit
     assert machine.pop_calls()[-1] == "systemctl restart mill"
-    assert "no account 'nobody-here'" in member.run_failing("service", "install", "--as", "nobody-here")
+    assert "'nobody-here' does not exist" in member.run_failing("service", "install", "--as", "nobody-here")
 
 
 def test_install_before_init_prints_next_steps(machine: FakeSystem, member: NodeCli, tmp_path: Path) -> None:
@@ -115,7 +115,7 @@ def test_install_rejects_unusable_configurations(machine: FakeSystem, member: No
     assert "Only root" in member.invoke("service", "install", "--as", CURRENT_USER).output
     assert "letters" in member.invoke("service", "install", "--name", "a/b").output
     with member.run_node():
-        assert "running already" in member.run_failing("service", "install")
+        assert "already running" in member.run_failing("service", "install")
     member.invoke("key", "protect", COOPNODE_PASSPHRASE="horse")
     assert "--passphrase-file" in member.run_failing("service", "install")
     secret = member.write_file("horse\n", "passphrase")
@@ -134,13 +134,13 @@ def test_inaccessible_executable_is_reported(
     closed = tmp_path / "closed"
     closed.mkdir(mode=0o700)
     monkeypatch.setattr(service_commands, "_get_program", lambda: (str(closed / "bin" / "coopnode"),))
-    assert "Only its owner may enter" in member.run_failing("service", "install")
+    assert "cannot access" in member.run_failing("service", "install")
     assert not machine.pop_calls()
 
 
 def test_root_does_not_open_another_users_directory(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
     if os.getuid() != 0:
-        pytest.skip("kernel: only root can give a file away")
+        pytest.skip("kernel: changing file ownership requires root")
     os.chown(member.home, 65534, 65534)
     assert "sudo -u 'nobody'" in member.run_failing("status")
     monkeypatch.setattr(os, "geteuid", lambda: 65534)
@@ -158,9 +158,7 @@ def test_node_notifies_systemd_when_ready(member: NodeCli, tmp_path: Path) -> No
 def test_unavailable_port_is_reported(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
-        assert f"Port {port} on 127.0.0.1 is in use by another program" in member.run_failing(
-            "run", "--port", str(port)
-        )
+        assert f"Port {port} on 127.0.0.1 is already in use" in member.run_failing("run", "--port", str(port))
     bind = socket.socket.bind
 
     def deny_privileged_port(sock: socket.socket, address: tuple[str, int]) -> None:
@@ -169,4 +167,4 @@ def test_unavailable_port_is_reported(member: NodeCli, monkeypatch: pytest.Monke
         bind(sock, address)
 
     monkeypatch.setattr(socket.socket, "bind", deny_privileged_port)
-    assert "Port 443 needs rights that this user does not have" in member.run_failing("run", "--port", "443")
+    assert "Permission denied for port 443" in member.run_failing("run", "--port", "443")

@@ -15,7 +15,7 @@ def member(tmp_path: Path) -> NodeCli:
 
 
 def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None:
-    assert "You send nothing so far" in member.invoke("delivery", "list").stdout
+    assert "No shipping methods yet" in member.invoke("delivery", "list").stdout
     terms = (
         "--fee",
         "5,90",
@@ -45,11 +45,11 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
         "days": [1, 3],
     }
     assert (parcel["fee"], parcel["days"]) == ("0.00 CHF", [2, 2])
-    assert "8.5 km around DE" in member.invoke("delivery", "list").stdout
+    assert "within 8.5 km DE" in member.invoke("delivery", "list").stdout
     assert member.invoke("delivery", "set", "cargo bike", "--fee", "4").exit_code == 0
     assert [method["fee"] for method in member.run_json("delivery", "list")["ways"]] == ["4.00 EUR", "0.00 CHF"]
     assert member.invoke("delivery", "remove", "Parcel").exit_code == 0
-    assert "no way of delivery called 'Parcel'" in member.run_failing("delivery", "remove", "Parcel")
+    assert "Shipping method 'Parcel' does not exist" in member.run_failing("delivery", "remove", "Parcel")
 
 
 @pytest.mark.parametrize(
@@ -66,4 +66,4 @@ def test_invalid_shipping_terms_are_rejected(member: NodeCli, options: tuple[str
 
 def test_opening_hours_are_validated(member: NodeCli) -> None:
     assert member.invoke("profile", "set", "--opening-hours", "Mon-Fri 8-18").exit_code == 0
-    assert "like this: Mo-Fr" in member.run_failing("profile", "set", "--opening-hours", "whenever")
+    assert "in this form: Mo-Fr" in member.run_failing("profile", "set", "--opening-hours", "whenever")

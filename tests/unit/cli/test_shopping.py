@@ -18,24 +18,24 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_lists_and_preferences_are_saved(member: NodeCli) -> None:
     file = member.write_file("2 kg flour\nsoap\n", "list.txt")
-    assert "You keep no list" in member.invoke("list", "show").stdout
+    assert "No saved lists" in member.invoke("list", "show").stdout
     assert member.invoke("list", "add", "Saturday", file).stdout == "'Saturday' has 2 things.\n"
     assert [saved_list["name"] for saved_list in member.run_json("list", "show")["lists"]] == ["Saturday"]
     assert member.run_json("list", "show", "Saturday")["lines"] == ["2 kg flour", "soap"]
     assert member.run_json("list", "choose", "2 kg Flour", "--only", "5")["words"] == "flour"
-    assert "whatever fits" in member.invoke("list", "choose", "flour").stdout
+    assert "Cleared the preference" in member.invoke("list", "choose", "flour").stdout
     assert member.invoke("list", "remove", "Saturday").exit_code == 0
-    assert "no list called 'Saturday'" in member.run_failing("list", "remove", "Saturday")
-    assert "nothing on this list" in member.run_failing("list", "add", "empty", member.write_file("\n", "empty.txt"))
+    assert "List 'Saturday' does not exist" in member.run_failing("list", "remove", "Saturday")
+    assert "list is empty" in member.run_failing("list", "add", "empty", member.write_file("\n", "empty.txt"))
     assert "No node is running" in member.run_failing("list", "match", file)
 
 
 INVALID_PLAN_OPTIONS = (
-    (("--from", "Atlantis"), "No member says that it is in 'Atlantis'"),
-    (("--from", "91,8"), "two numbers as maps show them"),
-    (("--leave", "tomorrow"), "Write day and time like this: 2027-03-14T09:30."),
-    (("--criterion", "kind"), "'kind' is no criterion that the members have voted: there is none so far."),
-    (("--budget", "0"), "leave --budget out"),
+    (("--from", "Atlantis"), "No member is located in 'Atlantis'"),
+    (("--from", "91,8"), "or coordinates such as"),
+    (("--leave", "tomorrow"), "Enter the date and time in this form: 2027-03-14T09:30."),
+    (("--criterion", "kind"), "'kind' is not a criterion adopted by the members. Available: none"),
+    (("--budget", "0"), "omit --budget"),
     (("--budget", "10 USD"), "not a price in EUR"),
 )
 
@@ -56,7 +56,7 @@ def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
         wait_until(lambda: member.run_json("list", "match", file)["found"] == 2)  # Wait for indexing to finish.
         output = member.invoke("list", "match", file).stdout
         assert "2 of 3 things found." in output
-        assert "3.40 EUR" in output, "the corner shop's; the mill itself has it for 3.20"
+        assert "3.40 EUR" in output, "expected the corner shop's price, not the mill's own 3.20"
         assert "The Mill" not in output
         products = member.run_json("list", "match", file)["lines"][0]["things"]
         member.invoke("list", "choose", "wheat flour", "--only", products[0]["number"])
@@ -66,12 +66,14 @@ def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
         assert "4\u00a0× Flour, wheat, 500 g, 3.40 EUR" in plan
         assert "Missing: printer toner." in plan
         assert "fewest stops" in plan
-        assert ("Proven: no plan is better." if is_solver_available() else "this node has none") in plan
-        assert "Proven" not in member.invoke("list", "plan", *trip).stdout
+        assert (
+            "This is the best possible plan." if is_solver_available() else "cannot check whether one exists"
+        ) in plan
+        assert "best possible plan" not in member.invoke("list", "plan", *trip).stdout
         for args, message in INVALID_PLAN_OPTIONS:
             assert message in member.run_failing("list", "plan", file, *args)
         options = ("--from", "47.06, 8.30", "--leave", "2027-03-12 09:00")
         assert "09:14, 7.2 km" in member.invoke("list", "plan", file, *options).stdout
-        assert "nothing on this list" in member.run_failing("list", "plan", member.write_file("Hello!\n", "talk.txt"))
-        assert "is a folder" in member.run_failing("list", "plan", str(member.work_dir))
-        assert "no file 'monday'" in member.run_failing("list", "match", "monday")
+        assert "list is empty" in member.run_failing("list", "plan", member.write_file("Hello!\n", "talk.txt"))
+        assert "is a directory" in member.run_failing("list", "plan", str(member.work_dir))
+        assert "No file or saved list is named 'monday'" in member.run_failing("list", "match", "monday")

@@ -55,21 +55,21 @@ class FakeClient:
 def test_healthy_node_shows_no_warnings() -> None:
     before = METRICS | {"requests": 80, "received_bytes": 1_000}
     rows = dict(status_watch.build_status_rows(STATUS, before, 2.0))
-    assert rows["State"] == "ready"
-    assert "Look at" not in rows
-    assert rows["Requests"] == "10.0 a second, 1 failed since the start"
+    assert rows["Status"] == "ready"
+    assert "Warning" not in rows
+    assert rows["Requests"] == "10.0 per second, 1 failed since startup"
     assert rows["Traffic"] == "2.0 kB/s in, 0 B/s out"
-    assert rows["Links"] == "3 of 3 other members"
-    assert rows["Letters"] == "all have arrived"
+    assert rows["Peers"] == "3 of 3 other members"
+    assert rows["Outbox"] == "all delivered"
 
 
 def test_warnings_are_listed_first() -> None:
     problems = {"is_ready": False, "reasons": ["The disk is full."], "letters_waiting": 2, "oldest_letter_s": 7_200}
     metrics = METRICS | problems | {"index_age_s": 90.5, "missing_records": 5, "votes_waiting": 1}
     rows = status_watch.build_status_rows(STATUS | {"alarms": [{"text": "Beware."}], "vitals": metrics}, None, 0.0)
-    assert rows[1:4] == [("State", "NOT READY"), ("Look at", "The disk is full."), ("Look at", "Beware.")]
-    assert dict(rows)["Letters"] == "2 on their way, the oldest for 2 h"
-    assert dict(rows)["Listings"] == "1,234, 5 records on their way; searches are 1 min behind"
+    assert rows[1:4] == [("Status", "NOT READY"), ("Warning", "The disk is full."), ("Warning", "Beware.")]
+    assert dict(rows)["Outbox"] == "2 pending, the oldest for 2 h"
+    assert dict(rows)["Listings"] == "1,234, 5 records syncing; search index 1 min behind"
 
 
 @pytest.mark.parametrize("is_terminal", [False, True])

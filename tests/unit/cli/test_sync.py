@@ -47,8 +47,8 @@ def test_author_fault_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
         {"faults": [{"member": "ab" * 20, "name": "Mill\x1b", "why": "the head says 3, the state has 2"}]}
     )
     assert capsys.readouterr().out == (
-        "Mill\ufffd (abababababab) has signed what contradicts itself: the head says 3, the state has 2. "
-        "Its records are shown all the same; only that member can mend it, by publishing again.\n"
+        "Mill\ufffd (abababababab) has signed inconsistent data: the head says 3, the state has 2. Their "
+        "records are still shown. Only that member can fix this, by publishing again.\n"
     )
 
 
@@ -84,15 +84,15 @@ def make_sync_status(**changes: Any) -> dict[str, Any]:
 @pytest.mark.parametrize(
     ("changes", "part"),
     [
-        ({"asked": 0}, "No other member's node is linked"),
-        ({"answered": 0, "failed": 2}, "No linked node has told what it knows"),
-        ({"lacking": ["Mill", "Dairy"]}, "these members' catalogues: Mill, Dairy. Try"),
+        ({"asked": 0}, "No peers are connected"),
+        ({"answered": 0, "failed": 2}, "No connected peer responded"),
+        ({"lacking": ["Mill", "Dairy"]}, "catalogs of these members: Mill, Dairy. Try"),
         ({"lacking": [f"m{number}" for number in range(9)]}, "m4, ...."),
         (
             {"fetching": [make_progress_row()], "totals": {"missing": 28_000}},
             "28,000 records of 1 catalogue are missing",
         ),
-        ({"heard_out": False, "answered": 1}, "1 of 2 nodes have not answered"),
+        ({"heard_out": False, "answered": 1}, "1 of 2 nodes have not responded"),
     ],
 )
 def test_incomplete_sync_reports_the_reason(changes: dict[str, Any], part: str) -> None:
@@ -107,7 +107,7 @@ def test_sync_requires_a_running_node(tmp_path: Path) -> None:
 def test_sync_catches_up_and_reports_it(tmp_path: Path) -> None:
     mill, dairy = NodeCli(tmp_path / "mill").init_node(), NodeCli(tmp_path / "dairy").init_node(coop=False)
     with mill.run_node():
-        assert "alone in its co-op" in mill.invoke("sync").stdout
+        assert "no other members to sync with" in mill.invoke("sync").stdout
         assert mill.run_json("sync")["in_step"] is True
         invitation = mill.run_json("coop", "invite")["invitation"]
         assert dairy.invoke("coop", "join", invitation).exit_code == 0
@@ -116,10 +116,10 @@ def test_sync_catches_up_and_reports_it(tmp_path: Path) -> None:
             assert mill.invoke("stock", "import", mill.write_file(VALID_CSV)).exit_code == 0
             report = dairy.run_json("sync", "--wait", "30")
             assert (report["in_step"], report["answered"], report["why"]) == (True, 1, None)
-            assert "In step with 1 node" in dairy.invoke("sync").stdout
+            assert "In sync with 1 node" in dairy.invoke("sync").stdout
             assert mill.run_json("stop") == {"stopped": True}
             wait_until(lambda: dairy.run_json("status")["peers"] == 0)
             result = dairy.invoke("sync", "--wait", "0.1", "--json")
             assert result.exit_code == 1
-            assert "No other member's node is linked" in json.loads(result.stdout)["why"]
-            assert "No other member's node is linked" in dairy.run_failing("sync", "--wait", "0.1")
+            assert "No peers are connected" in json.loads(result.stdout)["why"]
+            assert "No peers are connected" in dairy.run_failing("sync", "--wait", "0.1")

@@ -59,7 +59,7 @@ def test_corrupt_database_is_reported(member: NodeCli) -> None:
     (member.home / "node.db").write_bytes(b"no database at all" * 1_000)
     for filename in ("node.db-wal", "node.db-shm"):
         (member.home / filename).unlink(missing_ok=True)
-    assert "is damaged" in member.run_failing("stock", "list")
+    assert "is corrupt" in member.run_failing("stock", "list")
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ def test_key_file_from_newer_version_is_rejected(member: NodeCli) -> None:
     ("content", "cause"),
     [
         ("nmae = 'x'\n", "'nmae'"),
-        ("port = 'x'\n", "whole number"),
+        ("port = 'x'\n", "an integer"),
         ("port = 70000\n", "65535"),
         ("port =\n", "cannot be read"),
     ],
@@ -99,7 +99,7 @@ def test_port_in_use_is_reported(member: NodeCli) -> None:
         port = taken.getsockname()[1]
         code, _, err = wait_for_exit(member.spawn("run", "--port", str(port)))
     assert code == 1
-    assert f"Port {port} on 127.0.0.1 is in use" in err
+    assert f"Port {port} on 127.0.0.1 is already in use" in err
     assert "Traceback" not in err
     assert member.list_skus() == ["A1", "B2"]
 
@@ -107,7 +107,7 @@ def test_port_in_use_is_reported(member: NodeCli) -> None:
 def test_non_local_bind_address_is_reported(member: NodeCli) -> None:
     code, _, err = wait_for_exit(member.spawn("run", "--host", "192.0.2.1", "--port", "0"))
     assert code == 1
-    assert "192.0.2.1 is no address of this machine. Set 'host' to 127.0.0.1 behind a proxy" in err
+    assert "192.0.2.1 is not an address of this machine. Set 'host' to 127.0.0.1 behind a proxy" in err
     assert "Traceback" not in err
 
 
@@ -143,12 +143,12 @@ def test_unwritable_data_directory_is_reported(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     member = NodeCli(tmp_path)
     member.home = tmp_path / "file" / "home"
-    assert "cannot be made" in member.run_failing("init")
+    assert "Cannot create the directory" in member.run_failing("init")
     if os.geteuid() == 0:
         return  # Root can write to any directory.
     locked = NodeCli(tmp_path / "locked")
     locked.work_dir.chmod(0o500)
-    assert "cannot be made" in locked.run_failing("init")
+    assert "Cannot create the directory" in locked.run_failing("init")
 
 
 def test_broken_pipe_prints_no_traceback(member: NodeCli) -> None:
@@ -184,7 +184,7 @@ def test_passphrase_prompt_does_not_echo(tmp_path: Path) -> None:
         out, err = process.communicate(timeout=60)
         assert process.returncode == code
         assert ("not running" in out) is (code == 0)
-        assert ("The passphrase is wrong" in err) is (code == 1)
+        assert ("Wrong passphrase" in err) is (code == 1)
         echoed = os.read(ours, 1_000) if select.select([ours], [], [], 0)[0] else b""
         assert entered.strip() not in echoed
         os.close(theirs)

@@ -47,15 +47,15 @@ def test_buyer_writes_testimonial_and_seller_publishes_it(house: RoomEnvironment
     house.perform("bakery", room, "hours", {"hours": "1.5", "who": "solar"})
     house.perform("bakery", room, "close", {"result": "not_reached", "why": "no sun"})
     output = invoke_as(house, "bakery", "room", "vouch", "Energy", "solar", "--text", "Quick").stdout
-    assert output == "solar can show to everybody: 'Halve the energy bill' not reached, 1.5 h of help\n"
+    assert output == "solar can now publish: 'Halve the energy bill' not reached, 1.5 h of help\n"
     listed = invoke_as(house, "solar", "reference", "list").stdout
     assert ("only you" in listed, "1 reference for solar." in listed) == (True, True)
     key = json.loads(invoke_as(house, "solar", "reference", "list", "--json").stdout)["references"][0]["key"]
     assert "0 references" in invoke_as(house, "bakery", "reference", "list", "solar").stdout
-    assert "what bakery says" in invoke_as(house, "solar", "reference", "publish", key[:5]).stdout
+    assert "testimonial from bakery" in invoke_as(house, "solar", "reference", "publish", key[:5]).stdout
     assert "everybody" in invoke_as(house, "solar", "reference", "list").stdout
     assert "1 reference for solar." in invoke_as(house, "bakery", "reference", "list", "solar").stdout
-    assert f"Nobody reads {key}" in invoke_as(house, "solar", "reference", "hide", key[:5]).stdout
+    assert f"Testimonial {key} is now hidden" in invoke_as(house, "solar", "reference", "hide", key[:5]).stdout
     republished = json.loads(invoke_as(house, "solar", "reference", "publish", key, "--json").stdout)
     assert republished["reference"]["key"] == key
     assert json.loads(invoke_as(house, "solar", "reference", "hide", key, "--json").stdout)["key"] == key

@@ -68,15 +68,15 @@ def test_policy_parameter_proofs(coop_net: InMemoryCoop) -> None:
     as_json = json.loads(run_verify(path, "--coop", get_coop_id(coop_net), "--json").stdout)
     assert (as_json["proved"][0]["value"], as_json["coop"]) == (40, "North")
     unset = run_verify(save_state_proof(coop_net, b"policy/attesters"), "--coop", get_coop_id(coop_net))
-    assert (unset.exit_code, "as it came" in unset.output) == (0, True)
+    assert (unset.exit_code, "(default)" in unset.output) == (0, True)
     unknown = run_verify(save_state_proof(coop_net, b"policy/motto"), "--coop", get_coop_id(coop_net))
-    assert (unknown.exit_code, "nothing called 'motto'" in unknown.output) == (1, True)
+    assert (unknown.exit_code, "no policy parameter 'motto'" in unknown.output) == (1, True)
 
 
 def test_finished_and_unknown_poll_proofs(coop_net: InMemoryCoop) -> None:
     poll_id = next(iter(coop_net["anna"].context.require_membership().roster.outcomes))
     result = run_verify(save_state_proof(coop_net, b"outcome/" + poll_id), "--coop", get_coop_id(coop_net))
-    assert f"Vote {poll_id.hex()[:12]} has ended on page" in result.output
+    assert f"Vote {poll_id.hex()[:12]} ended in block" in result.output
     assert "1 of 3 voted." in result.output
     assert (
         run_verify(save_state_proof(coop_net, b"outcome/" + bytes(32)), "--coop", get_coop_id(coop_net)).exit_code == 1
@@ -101,7 +101,7 @@ def test_testimonial_proof(coop_net: InMemoryCoop) -> None:
     result = run_verify(save_testimonial_proof(coop_net, testimonial), "--coop", get_coop_id(coop_net))
     bert, anna = (coop_net[name].member_id.hex()[:12] for name in ("bert", "anna"))
     assert result.exit_code == 0, result.output
-    assert f"Member {bert} says of member {anna}: 'Halve the energy bill' was partly; " in result.output
+    assert f"Member {bert} about member {anna}: 'Halve the energy bill' was partly; " in result.output
     assert "; Energy 5200 -> 2500 kWh; Noise 3 agreed; 1.5 h of help. Signed " in result.output
     of_guest = run_verify(
         save_testimonial_proof(coop_net, sign_testimonial(coop_net, "bert", "anna", seat=1)),
@@ -110,7 +110,7 @@ def test_testimonial_proof(coop_net: InMemoryCoop) -> None:
         "--json",
     )
     (proved,) = json.loads(of_guest.stdout)["proved"]
-    assert proved["text"].startswith(f"A guest of member {bert} says")
+    assert proved["text"].startswith(f"A guest of member {bert} about")
     assert (proved["name"], proved["is_guest"]) == (f"{coop_net['anna'].member_id.hex()}/{proved['name'][-16:]}", True)
     coop_net.run_operation("bert", member_operations.leave_coop)
     advance_time(coop_net, 30)
@@ -150,7 +150,7 @@ def test_listing_proofs(case: OfferCase, tmp_path: Path) -> None:
     if case.expect:
         assert (result.exit_code, case.expect.value in result.output) == (1, True)
     elif case.name == "no such article":
-        assert (result.exit_code, "does not sell 'none'" in result.output) == (1, True)
+        assert (result.exit_code, "does not currently sell 'none'" in result.output) == (1, True)
     else:
         assert result.exit_code == 0, result.output
         assert "offers Rye bread for 3.40 EUR: signed" in result.output
@@ -160,11 +160,11 @@ def test_listing_proofs(case: OfferCase, tmp_path: Path) -> None:
 def test_unverifiable_input_is_rejected(coop_net: InMemoryCoop) -> None:
     path = save_state_proof(coop_net, b"policy/fee_bp")
     for args, message in (
-        ((path, "--coop", "00" * 32), "not that of the co-op asked for"),
+        ((path, "--coop", "00" * 32), "does not match the co-op ID"),
         ((path, "--coop", "00"), "64 hex digits"),
         (("ftp://x/policy/fee_bp",), "http://"),
-        (("http://x/about",), "address of the page"),
-        (("http://127.0.0.1:1/policy/fee_bp",), "No proof came"),
+        (("http://x/about",), "Enter the URL of a listing"),
+        (("http://127.0.0.1:1/policy/fee_bp",), "Cannot fetch a proof"),
         ((str(Path(path).parent / "none"),), "none"),
     ):
         result = run_verify(*args)
@@ -199,7 +199,7 @@ def test_proof_for_another_key_is_rejected(coop_net: InMemoryCoop, monkeypatch: 
     data = Path(save_state_proof(coop_net, b"policy/fee_bp")).read_bytes()
     monkeypatch.setattr(verify, "_fetch_proof", lambda *_: data)
     assert "The fee" in run_verify("http://x/policy/fee_bp").output
-    assert "proof of something else" in run_verify("http://x/policy/attesters").output
+    assert "proof for something other" in run_verify("http://x/policy/attesters").output
 
 
 def test_saved_order_record_is_verified(tmp_path: Path) -> None:

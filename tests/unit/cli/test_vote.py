@@ -32,14 +32,14 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     assert f"coopnode vote cast {poll}" in bert.invoke("vote", "remind").stdout
     bert.run_ok("vote", "cast", poll, "no", "--why", "Tired")
     output = bert.run_ok("vote", "cast", poll, "yes", "--why", "Rested")
-    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot is here, not counted yet;")
+    assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot is recorded but not yet counted.")
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
     details = dora.run_ok("vote", "show", poll)
     assert "One\nTwo" in details
-    assert "Provisional, this node's own count: 1 yes, 0 no, 1 abstained. 2 of 4 voted;" in details
-    assert "Official" not in details
-    assert "Your ballot is missing." in details
+    assert "Provisional count by this node: 1 yes, 0 no, 1 abstained. 2 of 4 voted;" in details
+    assert "Final count" not in details
+    assert "You have not voted yet." in details
     assert "Rested" in details
     assert "Tired" not in details
     assert "dora, " in details
@@ -47,16 +47,16 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     advance_time(net, 15)
     details = bert.run_ok("vote", "show", poll)
     page = anna.run_json("vote", "show", poll)["page"]
-    assert f"Carried, and in force since page {page}." in details
-    assert f"Official, page {page}: 1 yes, 0 no, 1 abstained." in details
-    assert f"Your ballot is counted on page {page}, official." in details
+    assert f"Passed; in effect since block {page}." in details
+    assert f"Final count in block {page}: 1 yes, 0 no, 1 abstained." in details
+    assert f"Your ballot is included in the final count in block {page}." in details
     assert "Provisional" not in details
-    assert "You have not voted." in dora.run_ok("vote", "show", poll)
+    assert "You did not vote." in dora.run_ok("vote", "show", poll)
     anna.run_ok("vote", "conclude", poll, "From May on.")
     assert "From May on." in dora.run_ok("vote", "show", poll)
     assert "Only the proposer" in bert.run_failing("vote", "conclude", poll, "Never.")
-    assert anna.run_ok("vote", "list") == "0 proposals. 1 more is over: `coopnode vote list --all`.\n"
-    assert "in force" in anna.run_ok("vote", "list", "--all")
+    assert anna.run_ok("vote", "list") == "0 proposals. 1 more is finished: `coopnode vote list --all`.\n"
+    assert "in effect" in anna.run_ok("vote", "list", "--all")
 
 
 def test_proposal_waits_for_seconds(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
@@ -68,23 +68,23 @@ def test_proposal_waits_for_seconds(net: InMemoryCoop, members: dict[str, Networ
     output = anna.run_ok("vote", "propose", "Open on Mondays?", "--closes", "5s")
     poll = output.splitlines()[-1][:8]
     assert f"when 1 more member seconds it: coopnode vote second {poll}" in output
-    assert "not come to a vote yet" in anna.run_failing("vote", "cast", poll, "yes")
-    assert "another member must second it" in anna.run_failing("vote", "second", poll)
+    assert "Voting has not started yet" in anna.run_failing("vote", "cast", poll, "yes")
+    assert "cannot second your own proposal" in anna.run_failing("vote", "second", poll)
     assert "You have seconded 'Open on Mondays?'." in bert.run_ok("vote", "second", poll)
     advance_time(net, 1)
     assert anna.run_json("vote", "show", poll)["state"] == "open"
-    assert "come to a vote already" in bert.run_failing("vote", "second", poll)
+    assert "has already started" in bert.run_failing("vote", "second", poll)
 
 
 def test_fee_is_set_by_median(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, bert, carl, _ = members.values()
     poll = open_poll(net, anna, "Our fee", "--median", "fee")
-    assert "could mean two things" in bert.run_failing("vote", "cast", poll, "1")
-    assert "2 % is too far: this vote can set it from 0 % to 1 %" in bert.run_failing("vote", "cast", poll, "2%")
+    assert "is ambiguous" in bert.run_failing("vote", "cast", poll, "1")
+    assert "2 % is out of range: this poll allows 0 % to 1 %" in bert.run_failing("vote", "cast", poll, "2%")
     for member, fee in ((anna, "0.5%"), (bert, "0,8 %"), (carl, "100bp")):
         member.run_ok("vote", "cast", poll, fee)
     advance_time(net)
-    assert "0.8 % is the median: 1 below, 1 the same, 1 above" in anna.run_ok("vote", "show", poll)
+    assert "median 0.8 %: 1 below, 1 equal, 1 above" in anna.run_ok("vote", "show", poll)
     assert "fee_bp: 0.8 %" in carl.run_ok("policy", "fee")
 
 
@@ -94,7 +94,7 @@ def test_election_and_recall(net: InMemoryCoop, members: dict[str, NetworkCliRun
     candidates = [word for entry in ids[:3] for word in ("--candidate", entry[:12])]
     poll = open_poll(net, anna, "Board", "--elect", "board", *candidates, "--seats", "2", "--term", "30s")
     options = anna.run_json("vote", "show", poll)["options"]
-    assert "is not one of the choices" in bert.run_failing("vote", "cast", poll, "Zorro")
+    assert "is not one of the options" in bert.run_failing("vote", "cast", poll, "Zorro")
     bert.run_ok("vote", "cast", poll, "2", ">", "1")
     anna.run_ok("vote", "cast", poll, f"{options[1]} > {options[2]}")
     advance_time(net)
@@ -117,11 +117,11 @@ def test_hidden_results_are_shown_after_closing(net: InMemoryCoop, members: dict
     poll = open_poll(net, anna, "Logo", "--option", "Tree", "--option", "Bridge", "--hidden")
     bert.run_ok("vote", "cast", poll, "Tree")
     details = anna.run_ok("vote", "show", poll)
-    assert "whoever reads its own store can count them" in details
+    assert "anyone can count them in their own database" in details
     assert "1 of 4 voted" in details
     assert "approvals" not in details
     advance_time(net)
-    assert "approvals: Tree 1, Bridge 0; chosen: Tree" in anna.run_ok("vote", "show", poll)
+    assert "approvals: Tree 1, Bridge 0; selected: Tree" in anna.run_ok("vote", "show", poll)
 
 
 def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
@@ -132,7 +132,7 @@ def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRu
     for member in others:
         member.run_ok("vote", "cast", poll, "yes")
     advance_time(net)
-    assert "nothing to appeal against" in dora.run_failing("vote", "propose", "Why?", "--appeal")
+    assert "nothing to appeal" in dora.run_failing("vote", "propose", "Why?", "--appeal")
     expulsion = open_poll(net, anna, "Expel", "--expel", accused)
     for member in others:
         member.run_ok("vote", "cast", expulsion, "yes")
@@ -145,25 +145,28 @@ def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRu
         member.run_ok("vote", "cast", appeal, "yes")
     advance_time(net)
     assert "did not take effect" in anna.run_ok("vote", "show", expulsion)
-    assert "4 members, 4 with a vote." in anna.run_ok("coop", "roster")
+    assert "4 members, 4 eligible to vote." in anna.run_ok("coop", "roster")
 
 
 @pytest.mark.parametrize(
     ("args", "message"),
     [
-        (("--expel", "bert", "--set", "fee=1%"), "one thing"),
-        (("--to", "Garage"), "--to goes with --spend"),
-        (("--candidate", "bert"), "--candidate goes with --elect"),
+        (("--expel", "bert", "--set", "fee=1%"), "only one effect"),
+        (("--to", "Garage"), "--to requires --spend"),
+        (("--candidate", "bert"), "--candidate requires --elect"),
         (("--elect", "board"), "add --candidate"),
         (("--suspend", "bert"), "add --for"),
         (("--set", "fee"), "NAME=VALUE"),
-        (("--set", "fee=5%"), "5 % is too far: one decision may set the fee on members' sales from 0 % to 1 %"),
-        (("--set", "fee=much"), "is not a share"),
-        (("--median", "admission"), "is not a number"),
+        (
+            ("--set", "fee=5%"),
+            "5 % is out of range: one decision can set the fee on members' sales to between 0 % and 1 %",
+        ),
+        (("--set", "fee=much"), "is not a percentage"),
+        (("--median", "admission"), "is not a numeric parameter"),
         (("--spend", "500", "EUR"), "add --to"),
-        (("--spend", "much", "EUR", "--to", "Garage"), "cannot be read"),
-        (("--spend", "5", "Euros", "--to", "Garage"), "three letters"),
-        (("--rule", "expulsion"), "what shall change"),
+        (("--spend", "much", "EUR", "--to", "Garage"), "Invalid amount"),
+        (("--spend", "5", "Euros", "--to", "Garage"), "three-letter currency code"),
+        (("--rule", "expulsion"), "--rule requires at least one of"),
         (("--admit", "Zorro"), "coop applications"),
         (("--closes", "soon"), "write 20s"),
         (("--option", "Tree", "--method", "star", "--seats", "2"), "seats"),
@@ -183,13 +186,13 @@ def test_options_map_to_proposal_effects(members: dict[str, NetworkCliRunner]) -
     def describe_effect(*args: str) -> str:
         return str(anna.run_json("vote", "propose", "Something", *args)["effect"]["text"])
 
-    assert describe_effect() == "says what the members want"
+    assert describe_effect() == "adopts a resolution"
     assert describe_effect("--set", "motto=Buy local") == "sets 'motto' to Buy local"
-    assert describe_effect("--set", "criterion_local=Is it near?") == "asks members to be 'local': Is it near?"
+    assert describe_effect("--set", "criterion_local=Is it near?") == "requires members to be 'local': Is it near?"
     assert describe_effect("--spend", "500,00", "eur", "--to", "Garage") == "spends 500.00 EUR on Garage"
     assert describe_effect("--rule", "recall", "--quorum", "33.33") == (
-        "changes how decisions of the class 'recall' are taken: "
-        "no notice; 1 second to vote; 33.33 % must take part; more than half of yes and no; in force at once"
+        "changes the rule for 'recall' decisions: no notice; 1 second to vote; 33.33 % quorum; more than half "
+        "of the yes and no votes; takes effect immediately"
     )
 
 
@@ -203,8 +206,8 @@ def test_reminder_is_silent_without_pending_polls(net: InMemoryCoop, members: di
     assert [entry["id"][:8] for entry in json.loads(waiting.stdout)["waiting_for_you"]] == [poll]
     anna.run_ok("vote", "cast", poll, "yes")
     assert anna.invoke("vote", "remind").exit_code == 0
-    assert "Waiting for your ballot: 1 vote" in bert.run_ok("status")
-    assert "Last moment for your ballot" in bert.run_ok("vote", "remind", "--ics", "-")
+    assert "Awaiting your ballot: 1 vote" in bert.run_ok("status")
+    assert "Last chance to vote" in bert.run_ok("vote", "remind", "--ics", "-")
     path = anna.work_dir / "votes.ics"
     assert "1 vote" in anna.invoke("vote", "remind", "--ics", str(path)).stderr
     assert b"SUMMARY:Vote closes: Open on Mondays?\r\n" in path.read_bytes()
@@ -216,4 +219,4 @@ def test_unknown_proposal_and_invalid_title_are_reported(members: dict[str, Netw
     assert "vote list" in anna.run_failing("vote", "cast", "", "yes")
     assert anna.run_ok("vote", "show") == "0 proposals.\n"
     assert "title" in anna.run_failing("vote", "propose", " ")
-    assert "cannot be made" in anna.run_failing("vote", "propose", "x" * 501)
+    assert "Invalid proposal" in anna.run_failing("vote", "propose", "x" * 501)

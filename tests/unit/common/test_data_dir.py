@@ -19,7 +19,7 @@ from tests.support.members import FakeClock, create_data_dir, open_member
 def test_lock_excludes_second_process(tmp_path: Path) -> None:
     data_dir, _ = create_data_dir(tmp_path / "anna", "anna")
     first = open_member(data_dir, FakeClock(), "first")
-    with pytest.raises(NodeError, match="Another process is using the data folder"):
+    with pytest.raises(NodeError, match="Another process is using the data directory"):
         open_member(data_dir, FakeClock(), "second")
     first.close()
     first.lock.release()  # releasing twice is harmless
@@ -30,7 +30,7 @@ def test_lock_is_released_when_opening_fails(tmp_path: Path) -> None:
     data_dir, _ = create_data_dir(tmp_path / "anna", "anna")
     data_dir.database.write_bytes(b"no database at all" * 100)
     for _ in range(2):
-        with pytest.raises(Exception, match="is damaged"):
+        with pytest.raises(Exception, match="is corrupt"):
             open_member(data_dir, FakeClock(), "anna")
     with data_dir.lock():
         pass
@@ -40,13 +40,13 @@ def test_wrong_account_error_names_the_right_account(tmp_path: Path, monkeypatch
     (tmp_path / "service").mkdir()
     monkeypatch.setattr("coopnode.common.data_dir.SERVICE_DATA_DIR", tmp_path / "service")
     with pytest.raises(
-        NodeError, match=rf"That of .* service is in {tmp_path}/service: sudo -u service coopnode --home"
+        NodeError, match=rf"The system service's node is in {tmp_path}/service: sudo -u service coopnode --home"
     ):
         DataDirectory(tmp_path / "nobody").check_exists()
     DataDirectory(tmp_path / "service").check_accessible()
     monkeypatch.setattr("os.access", lambda *_: False)  # root could otherwise access any directory
     owner = (tmp_path / "service").owner()
-    with pytest.raises(NodeError, match=rf"Only its owner may open .*service\. .*: sudo -u {owner} coopnode --home "):
+    with pytest.raises(NodeError, match=rf"Only its owner can access .*service\. .*: sudo -u {owner} coopnode --home "):
         DataDirectory(tmp_path / "service").check_accessible()
     monkeypatch.setattr("pwd.getpwuid", {}.__getitem__)
     with pytest.raises(NodeError, match="sudo -u #"):
@@ -57,12 +57,12 @@ def test_wrong_account_error_names_the_right_account(tmp_path: Path, monkeypatch
 def test_missing_node_error_suggests_init(tmp_path: Path) -> None:
     data_dir = DataDirectory(tmp_path / "nobody")
     assert not data_dir.exists()
-    with pytest.raises(NodeError, match="Set one up with: coopnode init"):
+    with pytest.raises(NodeError, match="Create one with: coopnode init"):
         open_member(data_dir, FakeClock(), "nobody")
-    with pytest.raises(NodeError, match="cannot be used: No such file"):
+    with pytest.raises(NodeError, match="Cannot use the data directory .*: No such file"):
         data_dir.lock()
     (tmp_path / "file").write_text("")
-    with pytest.raises(NodeError, match="cannot be made: Not a directory"):
+    with pytest.raises(NodeError, match="Cannot create the directory .*: Not a directory"):
         DataDirectory(tmp_path / "file" / "below").create()
     data_dir.create()
     data_dir.create()
@@ -111,7 +111,7 @@ def test_durable_write_syncs_before_renaming(tmp_path: Path, monkeypatch: pytest
 
     monkeypatch.setattr(os, "fsync", fsync)
     write_durably(path, b"new")
-    assert seen == ["old", "new"], "the file first, then the folder that names it"
+    assert seen == ["old", "new"], "sync the file first, then its directory"
 
 
 def test_durable_write_handles_short_writes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

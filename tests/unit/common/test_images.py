@@ -70,7 +70,7 @@ def test_jpeg_with_too_many_scans_is_rejected() -> None:
     data = make_image(kind="JPEG", progressive=True)
     assert get_image_size(resize_image(data, 100)) == (100, 50)
     offset = data.rindex(b"\xff\xda")
-    with pytest.raises(InvalidInputError, match="not a picture that can be read"):
+    with pytest.raises(InvalidInputError, match="This image cannot be read"):
         resize_image(data[:offset] + data[offset:-2] * 200 + data[-2:], 100)
 
 
@@ -143,7 +143,7 @@ async def test_concurrent_requests_share_one_fetch(tmp_path: Path, monkeypatch: 
         )
         path = f"/picture/{anna.context.member_id.hex()}/a"
         requests = [asyncio.create_task(get(anna, path)) for _ in range(5)]
-        await wait_until(lambda: server.calls == 1, "for the shop to be asked")
+        await wait_until(lambda: server.calls == 1, "for the upstream request")
         release.set()
         assert {status for status, _ in await asyncio.gather(*requests)} == {200}
         assert server.calls == 1
@@ -185,8 +185,8 @@ async def test_fetch_that_timed_out_in_queue_is_retried(tmp_path: Path, monkeypa
                 assert await fetcher._fetch_unless_failed(b"a", "lamp", quick) is None
         assert await fetcher._fetch_unless_failed(b"a", "lamp", quick) == b"picture"
         assert await fetcher._fetch_unless_failed(b"a", "lamp", fail) is None
-        assert await fetcher._fetch_unless_failed(b"a", "lamp", quick) is None, "what has failed is left alone"
-        assert await fetcher._fetch_unless_failed(b"b", "lamp", quick) == b"picture", "for whom it has failed"
+        assert await fetcher._fetch_unless_failed(b"a", "lamp", quick) is None, "a failed fetch is not retried"
+        assert await fetcher._fetch_unless_failed(b"b", "lamp", quick) == b"picture", "failures are tracked per member"
 
 
 async def test_versioned_image_url_is_cached_as_immutable(tmp_path: Path) -> None:
@@ -199,7 +199,7 @@ async def test_versioned_image_url_is_cached_as_immutable(tmp_path: Path) -> Non
         async with aiohttp.ClientSession() as client:
             async with client.get(path) as response:
                 assert response.headers["Cache-Control"] == "public, max-age=3600"
-                assert "Content-Encoding" not in response.headers, "it is packed already"
+                assert "Content-Encoding" not in response.headers, "already compressed"
                 tag = response.headers["ETag"]
             async with client.get(path, headers={"If-None-Match": tag}) as response:
                 assert response.status == 304

@@ -29,7 +29,7 @@ def test_exception_is_one_line_without_user_input(form: str) -> None:
     line = logging_module.RedactingFormatter(form).format(make_error_record("Gil's Lane\n9"))
     assert line.count("\n") == 0
     assert "ValueError: invalid literal for int() with base 10" in line
-    assert "test_logs.py:" in line
+    assert "test_logging.py:" in line
     for typed in ("Gil", "Lane", "'so'"):
         assert typed not in line
 

@@ -77,7 +77,7 @@ def test_members_only_collections_are_stored_in_any_scope() -> None:
         wants(name, SubtreeSummary(9_000, 1, b""))
         for name in ("account", "booking", "cost", "discount", "guide", "label")
     )
-    assert not wants("account", SubtreeSummary(10**6, 1, b"")), "nobody can fill a small node with it"
+    assert not wants("account", SubtreeSummary(10**6, 1, b"")), "the size limit protects small nodes"
     assert not wants("guide", SubtreeSummary(1, 10**7, b""))
 
 
@@ -98,7 +98,7 @@ def test_region_is_a_country_or_a_circle() -> None:
     "text", ["", "Germany", "52.5,13.4", "91,0,5", "0,181,5", "0,0,0", "0,0,-1", "a,b,c", "0,0,nan"]
 )
 def test_invalid_region_is_rejected(text: str) -> None:
-    with pytest.raises(ValueError, match="is not a region: give two letters of a country"):
+    with pytest.raises(ValueError, match="is not a region: use a two-letter country code"):
         parse_region(text)
 
 
@@ -114,6 +114,6 @@ def test_unknown_or_ambiguous_member_name_is_reported() -> None:
     names = {ANNA: "Tools", BERT: "Tools"}
     _, problems = resolve_member_names(["Tools", "Bakery"], [ANNA, BERT], names)
     assert problems == [
-        "'Tools' fits 2 members: write the beginning of an id instead (616161616161, 626262626262)",
-        "no member is called 'Bakery', and no member id begins so, as far as is known here",
+        "'Tools' matches 2 members: use an ID prefix instead (616161616161, 626262626262)",
+        "no known member has the name or ID prefix 'Bakery'",
     ]

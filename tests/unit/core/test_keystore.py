@@ -17,7 +17,7 @@ from coopnode.core.keystore import WrongPassphraseError
 from coopnode.protocol.crypto import identity, keys
 from tests.support.members import HYPOTHESIS_SETTINGS, seeded_random_bytes
 
-DAMAGED_MESSAGE = "is damaged. Put your backup of it in its place."
+DAMAGED_MESSAGE = "is damaged. Restore it from your backup."
 
 
 @pytest.fixture(autouse=True)
@@ -62,9 +62,9 @@ def test_encrypted_file_uses_full_strength_argon2(tmp_path: Path, monkeypatch: p
 def test_wrong_or_missing_passphrase_is_not_reported_as_damage(tmp_path: Path) -> None:
     path = tmp_path / "keys.json"
     member_keys = save_keys(path, "correct horse")
-    with pytest.raises(WrongPassphraseError, match=r"The passphrase is wrong\. Nothing was changed; try again\."):
+    with pytest.raises(WrongPassphraseError, match=r"Wrong passphrase\. Nothing was changed; try again\."):
         keystore.load_keys(path, "correct house")
-    with pytest.raises(WrongPassphraseError, match="Give the passphrase at the prompt or in COOPNODE_PASSPHRASE"):
+    with pytest.raises(WrongPassphraseError, match="Enter the passphrase at the prompt or set COOPNODE_PASSPHRASE"):
         keystore.load_keys(path, None)
     assert keystore.load_keys(path, "correct horse") == member_keys
 
@@ -120,7 +120,7 @@ def test_bit_flip_in_seed_or_log_is_reported_as_damage(tmp_path: Path) -> None:
 
 def test_missing_or_newer_file_gives_clear_error(tmp_path: Path) -> None:
     path = tmp_path / "keys.json"
-    with pytest.raises(NodeError, match="cannot be read: No such file or directory"):
+    with pytest.raises(NodeError, match="Cannot read the key file .*: No such file or directory"):
         keystore.load_keys(path, None)
     path.write_text('{"version": 2}')
     with pytest.raises(NodeError, match=r"was written by a newer version of coopnode\. Install that version\."):
@@ -147,13 +147,13 @@ def test_recovery_key_checksum_detects_typo(seed: bytes, position: int, letter: 
     if typed == compact:
         assert keystore.parse_recovery_key(typed) == seed
         return
-    with pytest.raises(NodeError, match="not copied right"):
+    with pytest.raises(NodeError, match="invalid checksum"):
         keystore.parse_recovery_key(typed)
 
 
 @pytest.mark.parametrize("typed", ["", "ABCD", "0189-0189", "ß" * 56, "é" * 56, "A" * 55, "A" * 57, "=" * 56])
 def test_malformed_recovery_key_gives_clear_error(typed: str) -> None:
-    with pytest.raises(NodeError, match="Check the sheet of paper"):
+    with pytest.raises(NodeError, match="Check the recovery sheet"):
         keystore.parse_recovery_key(typed)
 
 

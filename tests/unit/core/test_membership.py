@@ -60,7 +60,7 @@ def test_vote_resolves_key_fork_after_unrecorded_rotation(net: InMemoryCoop) -> 
     )
     effect = {"what": "rekey", "member": anna.member_id.hex(), "statement": changes[2].hex()}
     run_poll(net, {"bert": "yes", "carl": "yes", "dora": "yes"}, "bert", effect=effect)
-    assert net["anna"].phase is PublisherPhase.HALTED, "its own node does not have these keys"
+    assert net["anna"].phase is PublisherPhase.HALTED, "anna's node does not have these keys"
     for name in ("bert", "carl"):
         net.stop(name)
         membership = net.start(name).context.require_membership()
@@ -94,7 +94,7 @@ def test_startup_resumes_from_state_snapshot(net: InMemoryCoop, monkeypatch: pyt
         net["anna"].context.write(corrupt_snapshot, damage)
         net.stop("anna")
         assert get_state(net.start("anna")) == before
-        assert len(verified) == before.slot, "all of the book"
+        assert len(verified) == before.slot, "the whole chain is replayed"
 
 
 def get_state(member: MemberNode) -> CoopState:

@@ -75,7 +75,7 @@ def test_publishing_waits_for_peers_after_start(trio: InMemoryCoop) -> None:
     trio.connect("anna", "cora")
     assert trio["anna"].phase is PublisherPhase.READY
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "second"}
-    assert trio["anna"].version.epoch == 0, "nothing was lost, so the epoch goes on"
+    assert trio["anna"].version.epoch == 0, "nothing was lost, so the epoch is unchanged"
 
 
 def test_operator_can_override_waiting_for_peers(trio: InMemoryCoop) -> None:
@@ -152,7 +152,7 @@ def test_correcting_a_fast_clock_starts_new_epoch(trio: InMemoryCoop) -> None:
     trio.start("anna", ahead)
     trio.connect("anna")
     trio.publish_listings("anna", {"flour": "dated ahead"})
-    assert trio["bert"].get_titles(trio["anna"]) == {"flour": "first"}, "others wait for its time"
+    assert trio["bert"].get_titles(trio["anna"]) == {"flour": "first"}, "peers defer the future-dated head"
     ahead.now_us = trio.clock.now_us
     trio.publish_listings("anna", {"flour": "dated right"})
     assert trio["anna"].version == (1, trio.clock.now_us)
@@ -251,15 +251,15 @@ def test_mismatched_mark_is_treated_as_restore(trio: InMemoryCoop, how: str) -> 
     nonce, bert = get_store_nonce(trio, "anna"), trio["bert"].member_id
     assert trio["anna"].context.database.read(lambda tables: tables.peers.get_cursor(bert)) is None
     assert nonce is not None
-    assert nonce.hex() != content["store_nonce"], "peers' cursors into this store are void"
+    assert nonce.hex() != content["store_nonce"], "peers' cursors for this database are invalidated"
     trio.clock.tick()
     trio.connect("anna")
-    assert trio["anna"].version == (1, trio.clock.now_us), "the next epoch, although nothing has changed"
+    assert trio["anna"].version == (1, trio.clock.now_us), "a new epoch starts even without changes"
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "first"}
     restart(trio, "anna")
     trio.connect("anna")
     trio.publish_listings("anna", {"flour": "second"})
-    assert trio["anna"].version.epoch == 1, "and only once"
+    assert trio["anna"].version.epoch == 1, "the epoch advances only once"
     assert_versions_unique(trio, "anna")
 
 
@@ -321,9 +321,9 @@ def test_restored_directory_is_behind_if_peers_have_newer_head(trio: InMemoryCoo
     assert anna.phase is PublisherPhase.BEHIND
     assert anna.context.publisher.recovery_targets
     trio.publish_listings("anna", {"salt": "meanwhile"})
-    assert anna.get_titles() == {"flour": "first"}, "nothing is published on top of an old state"
+    assert anna.get_titles() == {"flour": "first"}, "nothing is published on top of a stale state"
     restart(trio, "anna")
-    assert trio["anna"].phase is PublisherPhase.BEHIND, "a restart does not forget it"
+    assert trio["anna"].phase is PublisherPhase.BEHIND, "the phase survives a restart"
     trio.connect("anna")
     assert trio.pull("anna", head.decode_head(data))
     assert trio["anna"].get_titles() == {"flour": "second", "salt": "meanwhile"}
@@ -379,7 +379,7 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     with pytest.raises(NodeError, match="takeover"):
         trio.run_operation("copy", governance_operations.create_proposal, title="T")
     restart(trio, "copy")
-    assert trio["copy"].phase is PublisherPhase.HALTED, "a restart does not change the owner's mind"
+    assert trio["copy"].phase is PublisherPhase.HALTED, "the halt survives a restart"
     trio.offline.add("anna")
     trio.run_operation("copy", founding.take_over_publishing)
     trio.connect("copy")

@@ -43,7 +43,7 @@ def get_recall_state(net: InMemoryCoop) -> tuple[int, bytes | None]:
 
 def test_repeated_reports_from_one_member_are_rate_limited(net: InMemoryCoop) -> None:
     first = restart_with_reports(net, "emil")
-    assert first[0], "it may be true, and nobody else may know"
+    assert first[0], "the report may be true, and no one else may know"
     assert [restart_with_reports(net, "emil") for _ in range(3)] == [first] * 3
     net.clock.tick(61 * DAY_MINUTES)
     assert restart_with_reports(net, "emil") != first
@@ -65,7 +65,7 @@ def test_confirmed_reporter_is_trusted_again(net: InMemoryCoop) -> None:
     first = restart_with_reports(net, "emil")
     core = net["anna"].context
     core.write(core.publisher.report_data_loss, core.member_id)  # an item with our own signature came back
-    assert get_recall_state(net) == first, "it comes with what was asked for"
+    assert get_recall_state(net) == first, "it is part of the recall already requested"
     net.clock.tick()
     assert restart_with_reports(net, "emil") != first
 
@@ -75,7 +75,7 @@ def test_pending_report_survives_restart(net: InMemoryCoop) -> None:
     net.stop("anna")
     core = net.start("anna").context
     core.write(core.publisher.report_data_loss, net["emil"].member_id, b"lifelife")
-    assert get_recall_state(net) == before, "nothing is decided before enough have answered"
+    assert get_recall_state(net) == before, "nothing is decided until enough peers have responded"
     net.stop("anna")
     core = net.start("anna").context
     assert not core.publisher.is_up_to_date

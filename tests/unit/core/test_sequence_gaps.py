@@ -50,7 +50,7 @@ def test_cursors_from_lost_copy_are_not_recognized(store: Database) -> None:
         False
     ] * len(lost)
     assert not store.read(lambda tables: sequence_gaps.is_valid_cursor(tables, honest[-1] + 1)), (
-        "more than was ever here"
+        "beyond the last sequence number"
     )
 
 
@@ -81,7 +81,7 @@ def test_restarts_without_new_items_keep_latest_cursor(store: Database) -> None:
 
     before, after, size = store.write(start)
     assert before == after
-    assert size == 8 + 16, "both starts have left out one gap"
+    assert size == 8 + 16, "both starts share one gap"
 
 
 def test_empty_database_creates_no_gap(store: Database) -> None:

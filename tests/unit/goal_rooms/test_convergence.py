@@ -141,6 +141,6 @@ def test_all_participants_converge(
         house.converge(11)
         assert_same_view(house, scenario.room, participants)
         assert len({frozenset(house.get_entry_ids(name, scenario.room)) for name in participants}) == 1
-        assert [house.count_undelivered(name) for name in NAMES] == [0] * len(NAMES), "nothing is on its way for ever"
+        assert [house.count_undelivered(name) for name in NAMES] == [0] * len(NAMES), "all outboxes must drain"
     finally:
         house.net.close()

@@ -52,12 +52,12 @@ def test_export_contains_all_room_content(room_env: RoomEnvironment) -> None:
     text = export_room(room_env, room)["text"]
     for expected in (
         *("Halve the energy bill", "12000.00 EUR", "Signed by: solar", "| 2250 |", "pays back soonest", "20 screws"),
-        *("State: done", "photo 7", "Ready by Easter", "9000 EUR", "One is dark", "| 4100 |", "| 1.50 |", "  > all"),
+        *("Status: done", "photo 7", "Ready by Easter", "9000 EUR", "One is dark", "| 4100 |", "| 1.50 |", "  > all"),
         *("winter was long", "partly reached"),
     ):
         assert expected in text, expected
     assert [line for line in text.split("\n") if line.startswith("## ")] == [
-        *("## How it has ended", "## Goal and measures", "## Scenarios", "## Plan", "## Promises", "## Offers"),
+        *("## Outcome", "## Goal and metrics", "## Scenarios", "## Plan", "## Promises", "## Offers"),
         *("## Issues", "## Hours of help", "## People", "## Talk", "## History"),
     ]
 
@@ -78,7 +78,7 @@ def test_history_includes_overwritten_and_rejected_changes(room_env: RoomEnviron
         room_env.post.retry_now(name)
     room_env.post.deliver_all()
     text = export_room(room_env, room)["text"]
-    assert "It has changed nothing: these tasks would wait for each other" in text
+    assert "Rejected: these tasks would depend on each other" in text
     assert "title: Bake → Rest" in text
     assert "due: 2027-03-20 → 2027-03-21" in text
 
@@ -103,8 +103,8 @@ def test_user_text_cannot_inject_markup(room_env: RoomEnvironment) -> None:
     tokens = MarkdownIt("gfm-like", {"linkify": False}).parse(export_room(room_env, room)["text"])
     headings = [tokens[index + 1].content for index, token in enumerate(tokens) if token.type == "heading_open"]
     assert headings == [
-        *("Energy", "Proposed, and not signed by all", "Scenarios", r"\`a\` \| b", "Plan", "Issues"),
-        *("People", "Talk", "History"),
+        *("Energy", "Proposal awaiting signatures", "Scenarios", r"\`a\` \| b", "Plan", "Issues"),
+        *("Participants", "Chat", "History"),
     ]
     inner = {child.type for token in tokens for child in token.children or ()}
     assert inner <= {"text", "text_special", "softbreak", "strong_open", "strong_close"}
@@ -125,7 +125,7 @@ def test_export_keeps_earlier_goals(room_env: RoomEnvironment) -> None:
     text = room_env.net.run_operation("solar", export.export_room, room=room)["text"]
     assert "> Halve the energy bill" in text
     assert "| Energy | 2027-01-15 | 2500 | bakery | with the new oven |" in text
-    assert "budget: 12000.00 EUR" in text, "and no number of cents"
+    assert "budget: 12000.00 EUR" in text, "amounts are formatted, not given in minor units"
 
 
 def test_guest_export_omits_chat_from_before_joining(room_env: RoomEnvironment) -> None:
@@ -136,5 +136,5 @@ def test_guest_export_omits_chat_from_before_joining(room_env: RoomEnvironment) 
     text = export_room(room_env, room, seat=1)["text"]
     assert "welcome" in text
     assert "secret" not in text
-    assert "talk from before your time" in text
+    assert "chat from before you joined" in text
     assert "secret" in export_room(room_env, room)["text"]

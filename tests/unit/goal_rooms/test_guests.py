@@ -36,7 +36,9 @@ def is_link_valid(house: RoomEnvironment, link: str) -> bool:
 
 def test_new_link_replaces_the_lost_one(room_env: RoomEnvironment) -> None:
     guest_room = open_guest_room(room_env, email="greta@example.org")
-    assert room_env.net.run_operation("bakery", room_operations.list_rooms)["rooms"] == [], "bakery is not in it"
+    assert room_env.net.run_operation("bakery", room_operations.list_rooms)["rooms"] == [], (
+        "bakery is not a participant"
+    )
     (guest,) = room_env.net.run_operation("bakery", guests.list_guests)["guests"]
     assert (guest["name"], guest["role"], guest["title"]) == ("Greta Lind", "buyer", "A dry cellar")
     result = room_env.post.execute("bakery", guests.reissue_guest_link, room="a dry", guest="greta")
@@ -46,7 +48,7 @@ def test_new_link_replaces_the_lost_one(room_env: RoomEnvironment) -> None:
     notices = room_env.net["bakery"].context.database.read(
         lambda tables: tables.notifications.get_unseen(side, [room_id])
     )
-    assert "link" in notices[room_id], "whoever was robbed of the room hears of it"
+    assert "link" in notices[room_id], "the guest is notified that the link was replaced"
 
 
 def test_guest_beyond_the_list_limit_can_get_a_new_link(
@@ -64,7 +66,7 @@ def test_guest_beyond_the_list_limit_can_get_a_new_link(
 
 def test_only_the_host_can_issue_a_link(room_env: RoomEnvironment) -> None:
     guest_room = open_guest_room(room_env)
-    with pytest.raises(NotFoundError, match="has no guest 'Greta'"):
+    with pytest.raises(NotFoundError, match="No guest 'Greta'"):
         room_env.net.run_operation("solar", guests.reissue_guest_link, room=guest_room["room"], guest="Greta")
     for room, guest in (("", "Greta"), ("A dry", ""), ("A wet", "Greta"), ("A dry", "Solar")):
         with pytest.raises(NotFoundError):
@@ -89,5 +91,5 @@ def test_guest_email_can_be_set_only_once(room_env: RoomEnvironment) -> None:
     assert set_email(" greta@example.org ")["email"] == "greta@example.org"
     with pytest.raises(InvalidInputError, match="already"):
         set_email("somebody@example.org")
-    with pytest.raises(NodeError, match="no e-mail address"):
+    with pytest.raises(NodeError, match="not a valid email address"):
         open_guest_room(room_env, email="nonsense")

@@ -276,7 +276,7 @@ def test_removed_member_is_notified_and_stops_sending(room_env: RoomEnvironment)
     assert [room_env.count_undelivered(name) for name in ("bakery", "solar", "heat")] == [0, 0, 0]
     (listed,) = room_env.net.run_operation("heat", room_operations.list_rooms)["rooms"]
     assert (listed["state"], "removed" in listed["news"]) == ("left", True)
-    with pytest.raises(InvalidInputError, match="not in this room"):
+    with pytest.raises(InvalidInputError, match="no longer in this room"):
         room_env.perform("heat", room, "say", {"text": "But"})
     assert get_chat(room_env, "bakery", room) == ["Heat never answers"]
 
@@ -361,10 +361,10 @@ def test_entry_quota_is_per_member(room_env: RoomEnvironment, monkeypatch: pytes
     monkeypatch.setattr(room_service, "MAX_MEMBER_ENTRIES", 8)
     for number in range(8):
         room_env.perform("solar", room, "say", {"text": f"Buy {number}!"})
-    with pytest.raises(InvalidInputError, match="as much"):
+    with pytest.raises(InvalidInputError, match="reached its quota"):
         room_env.perform("solar", room, "say", {"text": "Buy more!"})
     extra = sign_raw_entry(room_env, "solar", room, "Buy more!", get_tips(room_env, "solar", room))
-    assert "as much of one member" in send_entries(room_env, "solar", "bakery", room, extra)
+    assert "reached their quota" in send_entries(room_env, "solar", "bakery", room, extra)
     room_env.perform("heat", room, "say", {"text": "Please stop"})
     assert get_chat(room_env, "bakery", room)[-1] == "Please stop"
 
@@ -376,12 +376,12 @@ def test_quota_counts_changes_as_well_as_entries(room_env: RoomEnvironment, monk
     room_env.perform(
         "solar", room, "scenario", {"name": "Panels", "table": "\n".join(f"row {n} = {n}" for n in range(20))}
     )
-    with pytest.raises(InvalidInputError, match="as much"):
+    with pytest.raises(InvalidInputError, match="reached its quota"):
         room_env.perform("solar", room, "say", {"text": "One more"})
     extra = sign_raw_entry(room_env, "solar", room, "One more", get_tips(room_env, "solar", room))
-    assert "as much of one member" in send_entries(room_env, "solar", "bakery", room, extra)
+    assert "reached their quota" in send_entries(room_env, "solar", "bakery", room, extra)
     monkeypatch.setattr(admission, "MAX_ROOM_CHANGES", 20)
-    assert "full here" in send_entries(room_env, "solar", "bakery", room, extra)
+    assert "full on this node" in send_entries(room_env, "solar", "bakery", room, extra)
 
 
 def test_single_batch_cannot_exceed_the_member_quota(
@@ -394,7 +394,7 @@ def test_single_batch_cannot_exceed_the_member_quota(
         sign_raw_entry(room_env, "solar", room, f"Buy {number}!", get_tips(room_env, "solar", room))
         for number in range(41)
     ]
-    assert "as much of one member" in send_entries(room_env, "solar", "bakery", room, *batch)
+    assert "reached their quota" in send_entries(room_env, "solar", "bakery", room, *batch)
     send_entries(room_env, "solar", "bakery", room, *batch[:20])
     assert len(get_chat(room_env, "bakery", room)) == 20
     room_env.perform("heat", room, "say", {"text": "There is room for others"})
@@ -414,12 +414,12 @@ def test_entries_with_old_parents_are_rate_limited(room_env: RoomEnvironment, mo
         for n in range(8)
     ]
     assert errors[0] == ""
-    assert "rests on old entries" in errors[-1]
+    assert "too many entries with old parents" in errors[-1]
     room_env.perform("heat", room, "say", {"text": "I go on"})
     assert "I go on" in get_chat(room_env, "bakery", room)
     room_env.net.clock.tick(61)
     room_env.converge()
-    assert "7" in get_chat(room_env, "bakery", room), "nothing is lost"
+    assert "7" in get_chat(room_env, "bakery", room), "rate-limited entries are accepted later"
 
 
 def test_new_rooms_are_rate_limited_per_member(room_env: RoomEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -428,7 +428,7 @@ def test_new_rooms_are_rate_limited_per_member(room_env: RoomEnvironment, monkey
         room_env.open_room("expert", "solar")
     assert len(room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]) == 3
     room = room_env.open_room("bakery", "solar")
-    assert get_chat(room_env, "solar", room) == [], "others can open one"
+    assert get_chat(room_env, "solar", room) == [], "other members can still open rooms"
     room_env.net.clock.tick(25 * 60)
     room_env.converge()
     assert len(room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]) == 6
@@ -441,7 +441,7 @@ def test_room_without_its_first_entry_has_a_size_limit(
     room = room_env.open_room("bakery", "solar")
     core, room_id = room_env.net["bakery"].context, bytes.fromhex(room)
     *_, later = room_env.net["bakery"].context.database.read(room_service.load_room, room_id)[1].order
-    for number, error in enumerate(["", "", "has not come here yet"]):
+    for number, error in enumerate(["", "", "has not arrived yet"]):
         flood = sign_raw_entry(room_env, "bakery", room, f"{number}" * 300, [later.entry_id])
         assert error in send_entries(room_env, "bakery", "expert", room, flood)
     stored = core.database.read(lambda tables: tables.goal_rooms.list_entries(room_id))
@@ -471,7 +471,7 @@ def test_room_without_an_invitation_is_deleted(room_env: RoomEnvironment) -> Non
     assert expert.read(lambda tables: tables.goal_rooms.has_room(room_id))
     assert room_env.net.run_operation("expert", room_operations.list_rooms)["rooms"] == []
     extra = sign_raw_entry(room_env, "bakery", room, "And this", get_tips(room_env, "bakery", room))
-    assert "nobody here was invited" in send_entries(room_env, "bakery", "expert", room, extra)
+    assert "no one on this node was invited" in send_entries(room_env, "bakery", "expert", room, extra)
     room_env.net.clock.tick(31 * 24 * 60)
     room_env.post.run_maintenance("expert")
     assert not expert.read(lambda tables: tables.goal_rooms.has_room(room_id))

@@ -27,7 +27,7 @@ def test_entry_signed_with_rotated_key_is_rejected(room_env: RoomEnvironment) ->
     stolen = sign_raw_entry(room_env, "solar", room, "Pay to this account", get_tips(room_env, "solar", room))
     room_env.perform("solar", room, "say", {"text": "I wrote this myself"})
     room_env.converge()
-    assert get_announced_epochs(room_env, "bakery", room, "solar") == [], "nothing has changed"
+    assert get_announced_epochs(room_env, "bakery", room, "solar") == [], "the key has not been rotated yet"
     room_env.net.run_operation("solar", keys.rotate_keys)
     advance_time(room_env.net)
     room_env.converge()
@@ -38,7 +38,7 @@ def test_entry_signed_with_rotated_key_is_rejected(room_env: RoomEnvironment) ->
     room_env.perform("solar", room, "say", {"text": "I am still here"})
     room_env.converge()
     assert get_chat(room_env, "bakery", room)[-1] == "I am still here"
-    assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1, "it is said once"
+    assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1, "the rotation is announced once"
 
 
 def test_rotation_announcement_is_delayed_in_a_new_room(
@@ -59,4 +59,6 @@ def test_rotation_announcement_is_delayed_in_a_new_room(
     room_env.net.run_operation("solar", keys.rotate_keys)
     advance_time(room_env.net)
     room_env.converge()
-    assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1, "it has no room to say so, and goes on"
+    assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1, (
+        "the announcement is skipped when the quota is exhausted"
+    )

@@ -77,7 +77,7 @@ def test_attached_order_status_updates_automatically(room_env: RoomEnvironment) 
     before = room_env.get_entry_ids("heat", room)
     room_env.post.run_maintenance()
     room_env.post.deliver_all()
-    assert room_env.get_entry_ids("heat", room) == before, "it is told once"
+    assert room_env.get_entry_ids("heat", room) == before, "each status change is written once"
 
 
 def test_order_reference_overwritten_by_others_is_not_followed(room_env: RoomEnvironment) -> None:
@@ -90,7 +90,7 @@ def test_order_reference_overwritten_by_others_is_not_followed(room_env: RoomEnv
     before = room_env.get_entry_ids("bakery", room)
     room_env.post.run_maintenance()
     room_env.post.deliver_all()
-    assert room_env.get_entry_ids("bakery", room) == before, "nobody leads a node to an order that it has not shown"
+    assert room_env.get_entry_ids("bakery", room) == before, "a node must not reveal an order that it did not attach"
 
 
 def test_closed_room_gets_no_order_updates(room_env: RoomEnvironment) -> None:
@@ -159,7 +159,7 @@ def test_task_supplies_form_one_shopping_list(room_env: RoomEnvironment) -> None
     assert shopping_models.decode_list_link(result["path"].removeprefix("/list#")).text == result["text"]
     attach_order(room_env, "bakery", room, place_order(room_env), task="Mount")
     assert room_env.net.run_operation("bakery", orders.get_room_shopping_list, room=room)["lines"] == ["1 l paint"], (
-        "the rest is ordered"
+        "the other supplies are already ordered"
     )
     room_env.perform("bakery", room, "task", {"key": "Paint", "state": "dropped"})
     assert room_env.net.run_operation("bakery", orders.get_room_shopping_list, room=room)["path"] == ""

@@ -35,7 +35,7 @@ def test_common_metric_notations_are_parsed(text: str, expected: dict[str, Any])
 
 @pytest.mark.parametrize("text", ["Energy: 5 by 31.12.2027", "Energy: 5 -> 4 -> 3", "Energy: five", ": 5", "Energy"])
 def test_ambiguous_metric_is_rejected(text: str) -> None:
-    with pytest.raises(InvalidInputError, match="Write a measure like this"):
+    with pytest.raises(InvalidInputError, match="Enter a metric in this form"):
         room_parsing.parse_metrics([text])
 
 
@@ -94,5 +94,5 @@ def test_number_may_be_followed_by_its_unit() -> None:
 
 
 def test_long_invalid_metric_is_rejected_quickly() -> None:
-    with pytest.raises(InvalidInputError, match="Write a measure like this"):
+    with pytest.raises(InvalidInputError, match="Enter a metric in this form"):
         room_parsing.parse_metrics([f"Energy{10_000 * ' '}x"])

@@ -49,12 +49,12 @@ def test_buyer_is_reminded_even_after_the_goal_is_closed(room_env: RoomEnvironme
     assert "ends" not in get_unseen_notifications(room_env, "bakery", room)
     advance_days(room_env, 3)
     assert "ends" in get_unseen_notifications(room_env, "bakery", room)
-    assert "ends" not in get_unseen_notifications(room_env, "solar", room), "it is the buyer's to say"
+    assert "ends" not in get_unseen_notifications(room_env, "solar", room), "only the buyer decides on a renewal"
     view = room_env.view_room("bakery", room)
     assert (view["waits_for"], view["renewals"][0]["is_asked"]) == (["renewal"], True)
     with pytest.raises(InvalidInputError, match="only the buyer"):
         room_env.perform("solar", room, "renew", {"key": "Care", "answer": "end"})
-    with pytest.raises(InvalidInputError, match="a day after"):
+    with pytest.raises(InvalidInputError, match="new expiry date after"):
         room_env.perform(
             "bakery", room, "renew", {"key": "Care", "answer": "renew", "until": date_in_days(room_env, 1)}
         )
@@ -64,7 +64,9 @@ def test_buyer_is_reminded_even_after_the_goal_is_closed(room_env: RoomEnvironme
     assert format_date(view["renewals"][0]["ends_ms"]) == date_in_days(room_env, 100)
     room_env.net.run_operation("bakery", lambda tables, core: mark_seen(tables, room))
     advance_days(room_env, 81)
-    assert "ends" in get_unseen_notifications(room_env, "bakery", room), "before the next day, it is asked again"
+    assert "ends" in get_unseen_notifications(room_env, "bakery", room), (
+        "the buyer is reminded again before the new expiry date"
+    )
 
 
 def mark_seen(tables: Transaction, room: str) -> Any:
@@ -75,13 +77,13 @@ def mark_seen(tables: Transaction, room: str) -> Any:
 
 def test_renewal_can_become_the_next_goal(room_env: RoomEnvironment) -> None:
     room = create_room_with_renewal(room_env, ends=date_in_days(room_env, 10))
-    assert room_env.view_room("bakery", room)["waits_for"] == ["renewal"], "it is asked 30 days before"
+    assert room_env.view_room("bakery", room)["waits_for"] == ["renewal"], "the reminder starts 30 days before expiry"
     room_env.perform("bakery", room, "renew", {"key": "Care", "answer": "next", "why": "We want more of it"})
     view = room_env.view_room("solar", room)
     assert (view["title"], view["state"], view["renewals"][0]["answer"]) == ("Care of the panels", "open", "next")
     room_env.perform("solar", room, "renewal", {"title": "Warranty", "ends": date_in_days(room_env, 5)})
     room_env.perform("bakery", room, "renew", {"key": "Warranty", "answer": "next"})
-    assert room_env.view_room("solar", room)["title"] == "Care of the panels", "one goal after the other"
+    assert room_env.view_room("solar", room)["title"] == "Care of the panels", "an open goal is not replaced"
 
 
 def test_declined_renewal_is_raised_again_only_if_its_date_changes(room_env: RoomEnvironment) -> None:
@@ -96,9 +98,9 @@ def test_declined_renewal_is_raised_again_only_if_its_date_changes(room_env: Roo
 def test_invalid_renewal_input_is_rejected(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery")
     for fields, message in (
-        ({}, "Say what runs out"),
-        ({"title": "Licence"}, "on which day"),
-        ({"title": "Licence", "ends": "2028-01-01", "days": "400"}, "whole number up to 366"),
+        ({}, "Enter what expires"),
+        ({"title": "Licence"}, "Enter the expiry date"),
+        ({"title": "Licence", "ends": "2028-01-01", "days": "400"}, "whole number of days up to 366"),
     ):
         with pytest.raises(InvalidInputError, match=message):
             room_env.perform("bakery", room, "renewal", fields)
@@ -109,7 +111,7 @@ def test_invalid_renewal_input_is_rejected(room_env: RoomEnvironment) -> None:
         "bakery", room, {"do": "put", "what": "renewal", "key": bytes(8), "set": {"title": "Warranty"}}
     )
     assert not room_env.view_room("bakery", room)["renewals"][1]["is_asked"]
-    with pytest.raises(InvalidInputError, match="first on which day"):
+    with pytest.raises(InvalidInputError, match="Set the expiry date first"):
         room_env.perform("bakery", room, "renew", {"key": "Warranty", "answer": "end"})
 
 

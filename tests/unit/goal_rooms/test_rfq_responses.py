@@ -63,7 +63,7 @@ def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
         ("heat", "goal", "Let us look at the goal first!", "less energy for our ovens", None),
     }
     assert not room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["answers"], (
-        "nobody sees what others have answered"
+        "responses are visible only to the requester"
     )
 
     view = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["solar"])
@@ -87,7 +87,7 @@ def test_responses_are_carried_into_one_room(room_env: RoomEnvironment) -> None:
         item["room"] for item in room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
     } == {room}
     assert room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"][0]["room"] == room
-    with pytest.raises(InvalidInputError, match="write it in the goal room"):
+    with pytest.raises(InvalidInputError, match="already share a goal room"):
         send_response(room_env, "solar")
 
 
@@ -117,7 +117,7 @@ def test_help_is_requested_and_offered(room_env: RoomEnvironment) -> None:
     send_response(room_env, "expert", "On Monday", wish="somebody", kind="help")
     view = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["expert"])
     assert (view["talk"], [item["role"] for item in view["people"]]) == ([], ["buyer", "expert"])
-    with pytest.raises(InvalidInputError, match="offers this help: ask for it"):
+    with pytest.raises(InvalidInputError, match="is offering this help"):
         send_response(room_env, "solar", member="expert", wish="connecting")
 
 
@@ -132,7 +132,7 @@ def test_members_are_invited_to_one_room_or_separate_rooms(room_env: RoomEnviron
     )["rooms"]
     assert [[item["name"] for item in room["people"]] for room in rooms] == [["bakery", "solar"], ["bakery", "heat"]]
     assert len(room_env.net.run_operation("solar", room_operations.list_rooms)["rooms"]) == 2
-    with pytest.raises(InvalidInputError, match="whom you want to ask"):
+    with pytest.raises(InvalidInputError, match="Choose at least one member"):
         room_env.net.run_operation("bakery", rfq_responses.send_private_rfq, members=[], title="Energy")
 
 
@@ -145,7 +145,7 @@ def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
     (notification,) = core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK)
     assert (notification.body["kind"], notification.body["step"]) == ("wanted", "answered")
     assert notification.body["text"].endswith("http://bakery/own/wanted")
-    assert "cheaper" not in str(notification.body), "it lies on strangers' machines"
+    assert "cheaper" not in str(notification.body), "notifications pass through third parties"
     core.database.write(lambda tables: tables.rfq_responses.delete_before(2**53))
     assert core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK) == []
 
@@ -154,17 +154,17 @@ def test_invalid_response_is_rejected(room_env: RoomEnvironment) -> None:
     publish_rfq(room_env)
     publish_rfq(room_env, what="less energy for lamps")
     for fields, message in (
-        ({"member": "solar", "wish": "x"}, "your own wish"),
-        ({"kind": "gift"}, "an offer, with the goal, or with help"),
-        ({"text": " "}, "Write a word"),
-        ({"wish": "less energy"}, "several things that begin"),
-        ({"wish": "less energy for lamps", "text": "x" * 9_000}, "cannot be answered"),
+        ({"member": "solar", "wish": "x"}, "your own request"),
+        ({"kind": "gift"}, "must be offer, goal or help"),
+        ({"text": " "}, "Enter a message"),
+        ({"wish": "less energy"}, "several requests that begin"),
+        ({"wish": "less energy for lamps", "text": "x" * 9_000}, "could not be sent"),
     ):
         with pytest.raises(InvalidInputError, match=message):
             send_response(room_env, "solar", **fields)
-    with pytest.raises(NotFoundError, match="not looking for 'gold'"):
+    with pytest.raises(NotFoundError, match="no open request 'gold'"):
         send_response(room_env, "solar", wish="gold")
-    with pytest.raises(NotFoundError, match="no article 'panel'"):
+    with pytest.raises(NotFoundError, match="no product with SKU 'panel'"):
         send_response(room_env, "solar", wish="less energy for lamps", goods="panel")
 
 
@@ -178,13 +178,13 @@ def test_ambiguous_response_selection_is_rejected(room_env: RoomEnvironment) -> 
         for item in room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
     }
     for chosen, message in (
-        ([], "with whose answer"),
-        (["solar"], "several answers"),
-        ([response_ids["solar", "rye"], "heat"], "different wishes"),
+        ([], "Choose at least one response"),
+        (["solar"], "several responses"),
+        ([response_ids["solar", "rye"], "heat"], "different requests"),
     ):
         with pytest.raises(InvalidInputError, match=message):
             room_env.net.run_operation("bakery", rfq_responses.open_room_from_responses, answers=chosen)
-    with pytest.raises(NotFoundError, match="has answered nothing"):
+    with pytest.raises(NotFoundError, match="no response from"):
         room_env.net.run_operation("bakery", rfq_responses.open_room_from_responses, answers=["expert"])
 
 
@@ -196,7 +196,7 @@ def test_response_to_withdrawn_request_is_rejected_and_dropped(room_env: RoomEnv
     send_response(room_env, "solar", "Too late")
     assert not room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
     (given,) = room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"]
-    assert "nobody looks for this here any more" in given["trouble"]
+    assert "this request is no longer open" in given["trouble"]
     room_env.net.deliver_all()
     room_env.net.connect("solar", "bakery")
     room_env.post.run_maintenance("solar")
@@ -218,8 +218,8 @@ def test_responses_are_rate_limited(room_env: RoomEnvironment, monkeypatch: pyte
         item["title"]: item["trouble"]
         for item in room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"]
     }
-    assert "one member can answer 1 wishes a day" in given["rye"]
-    assert "can be changed 2 times" in given["less energy for our ovens"]
+    assert "at most 1 requests per day" in given["rye"]
+    assert "revised at most 2 times" in given["less energy for our ovens"]
 
 
 def test_response_must_have_a_single_recipient(room_env: RoomEnvironment) -> None:
@@ -254,4 +254,6 @@ def test_deferred_response_is_posted_to_the_room_exactly_once(
     (given,) = core.database.read(lambda tables: tables.rfq_responses.list_all())
     core.write(lambda tables: tables.rfq_responses.set_room(given.thread_id, None))
     room_env.perform("bakery", room, "say", {"text": "Hello"})
-    assert len(room_env.view_room("bakery", room)["offers"]) == 1, "its store had lost that it was said"
+    assert len(room_env.view_room("bakery", room)["offers"]) == 1, (
+        "the offer is not repeated after the database loses track of it"
+    )

@@ -140,7 +140,7 @@ def test_invalid_author_subject_or_text_is_rejected(room_env: RoomEnvironment) -
     room = room_env.open_room("bakery", "solar", goal={**GOAL, "goal": "é" * 400, "measures": []})
     room_env.post.execute("bakery", room_operations.invite_participant, room=room, guest="Gil", role="expert")
     for name, subject, message in (
-        ("bakery", "solar", "Close the goal first"),
+        ("bakery", "solar", "Close the goal with"),
         ("solar", "bakery", "Only the buyer"),
     ):
         with pytest.raises(InvalidInputError, match=message):
@@ -149,9 +149,9 @@ def test_invalid_author_subject_or_text_is_rejected(room_env: RoomEnvironment) -
     room_env.perform("bakery", room, "close", {"result": "reached", "why": "it worked"})
     with pytest.raises(InvalidInputError, match="is a guest"):
         room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="Gil")
-    with pytest.raises(NotFoundError, match="'bakery' has helped here: solar, Gil"):
+    with pytest.raises(NotFoundError, match="No participant is named 'bakery'. Participants: solar, Gil"):
         room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="bakery")
-    with pytest.raises(InvalidInputError, match="This cannot be signed: 'text'"):
+    with pytest.raises(InvalidInputError, match="could not be saved: 'text'"):
         room_env.post.execute(
             "bakery", testimonial_operations.write_testimonial, room=room, who="solar", text="x" * 2001
         )
@@ -173,7 +173,7 @@ def test_guest_can_write_testimonials_except_for_their_host(room_env: RoomEnviro
     room = view["room"]
     room_env.post.execute("bakery", room_operations.invite_participant, room=room, member="bakery", seat=1)
     room_env.perform("bakery", room, "close", {"result": "reached", "why": "good bread"}, seat=1)
-    with pytest.raises(InvalidInputError, match="nobody could rely on it"):
+    with pytest.raises(InvalidInputError, match="they run the site that hosts you"):
         room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="bakery", seat=1)
     room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar", seat=1)
     room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
@@ -224,12 +224,12 @@ def test_seller_cannot_publish_an_invalid_testimonial(room_env: RoomEnvironment)
     send_raw_testimonial(room_env, room, forged)
     send_raw_testimonial(room_env, room, sign_testimonial(room_env.net, "bakery", "heat"))
     assert room_env.net.run_operation("solar", testimonial_operations.list_testimonials)["references"] == []
-    with pytest.raises(InvalidInputError, match="Nobody would believe this"):
+    with pytest.raises(InvalidInputError, match="This testimonial is invalid"):
         room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=forged.key.decode())
     for key in ("", "ffffffffffffffff"):
-        with pytest.raises(NotFoundError, match="No buyer has given you such"):
+        with pytest.raises(NotFoundError, match="Testimonial not found"):
             room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, key=key)
-        with pytest.raises(NotFoundError, match="You show no one reference"):
+        with pytest.raises(NotFoundError, match="does not match exactly one published testimonial"):
             room_env.net.run_operation("solar", testimonial_operations.hide_testimonial, key=key)
 
 
@@ -238,7 +238,7 @@ def test_published_testimonials_are_limited(room_env: RoomEnvironment, monkeypat
     publish_raw_records(room_env.net, "solar", make_testimonial_record(sign_testimonial(room_env.net, "heat", "solar")))
     room = create_closed_room(room_env)
     room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="solar")
-    with pytest.raises(InvalidInputError, match="hide one first"):
+    with pytest.raises(InvalidInputError, match="Hide one first"):
         room_env.net.run_operation("solar", testimonial_operations.publish_testimonial, room=room)
 
 
@@ -306,5 +306,5 @@ def test_testimonial_from_unknown_buyer_is_rejected(room_env: RoomEnvironment) -
         .signed.to_bytes()
         .replace(room_env.net["bakery"].member_id, bytes(20))
     )
-    with pytest.raises(ProtocolError, match="nobody here knows"):
+    with pytest.raises(ProtocolError, match="signing key is unknown"):
         testimonials.check_testimonial(core, stranger, room_env.net["solar"].member_id)

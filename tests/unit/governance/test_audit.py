@@ -52,7 +52,7 @@ def test_valid_chain_has_no_faults(three_members: InMemoryCoop) -> None:
         [],
         [],
     )
-    assert report.text == "6 pages and the signatures on them checked; 2 counts made again; everything is right."
+    assert report.text == "6 pages verified, including signatures; 2 counts recomputed; no faults found."
     assert report.to_json()["sound"]
 
 
@@ -63,7 +63,7 @@ def test_late_joiner_accepts_tallies_as_signed(three_members: InMemoryCoop) -> N
     three_members.sync_blocks()
     report = run_audit(three_members, "dora")
     assert (report.recounted, [poll_id.hex() for _, poll_id, _ in report.unverified], report.faults) == (0, [poll], [])
-    assert "1 count taken as signed: their ballots are not here" in report.text
+    assert "1 count accepted as signed: ballots unavailable" in report.text
 
 
 def test_preliminary_tally_is_recomputed_unless_ballots_changed(three_members: InMemoryCoop) -> None:

@@ -55,7 +55,7 @@ def test_mark_is_shown_while_license_is_valid(coop: InMemoryCoop) -> None:
     assert get_mark_visibility(coop) == [True] * 3
     coop.run_operation("anna", brands.revoke_brand_license, brand="valley bread", member=coop["bert"].member_id.hex())
     assert get_mark_visibility(coop) == [False] * 3
-    with pytest.raises(NotFoundError, match="no licence"):
+    with pytest.raises(NotFoundError, match="no license"):
         coop.run_operation(
             "anna", brands.revoke_brand_license, brand="valley bread", member=coop["bert"].member_id.hex()
         )

@@ -41,13 +41,13 @@ def parse_events(text: str) -> list[dict[str, str]]:
 def test_open_poll_has_closing_event() -> None:
     (event,) = parse_events(calendar.render_feed("Valley", [make_proposal()], NOW_MS))
     assert (event["DTSTART"], event["DTSTAMP"]) == ("20270123T080000Z", "20270115T080000Z")
-    assert (event["UID"], event["SUMMARY"]) == (f"closes-{'ab' * 32}", "Vote closes: Open on Mondays?")
+    assert (event["UID"], event["SUMMARY"]) == (f"closes-{'ab' * 32}", "Voting closes: Open on Mondays?")
     assert "TRIGGER" not in event
 
 
 def test_member_who_has_not_voted_gets_reminder() -> None:
     (event,) = parse_events(calendar.render_feed("Valley", [make_proposal()], NOW_MS, {"ab" * 32}))
-    assert (event["SUMMARY"], event["TRIGGER"]) == ("Last moment for your ballot: Open on Mondays?", "-P1D")
+    assert (event["SUMMARY"], event["TRIGGER"]) == ("Last chance to vote: Open on Mondays?", "-P1D")
 
 
 def test_events_depend_on_proposal_state() -> None:
@@ -71,7 +71,7 @@ def test_untrusted_text_is_escaped() -> None:
     title = "Bread, rolls; more\\ \r\nEND:VCALENDAR\u2028x"
     text = calendar.render_feed("Valley\nATTACH:x", [make_proposal(title=title)], NOW_MS)
     (event,) = parse_events(text)
-    assert event["SUMMARY"] == r"Vote closes: Bread\, rolls\; more\\ \nEND:VCALENDAR\nx"
+    assert event["SUMMARY"] == r"Voting closes: Bread\, rolls\; more\\ \nEND:VCALENDAR\nx"
     assert "\r\nATTACH" not in text
 
 
@@ -79,4 +79,4 @@ def test_long_lines_are_folded_at_character_boundaries() -> None:
     title = "Brötchen 🥐 " * 30
     text = calendar.render_feed("Valley", [make_proposal(title=title)], NOW_MS)
     assert max(len(line.encode()) for line in text.split("\r\n")) <= 75
-    assert parse_events(text)[0]["SUMMARY"] == f"Vote closes: {title}"
+    assert parse_events(text)[0]["SUMMARY"] == f"Voting closes: {title}"

@@ -50,14 +50,14 @@ def test_candidates_are_shown_by_own_name_not_proposers_label(net: InMemoryCoop)
     view = net.run_operation("anna", governance_operations.show_proposal, proposal=proposal["id"])
     assert view["options"] == ["bert", "cora"]
     assert {ballot["choice"] for ballot in view["ballots"]} == {"cora > bert", "cora"}
-    assert view["tally"]["text"] == "first choices: cora 3, bert 0; chosen: cora"
+    assert view["tally"]["text"] == "first choices: cora 3, bert 0; selected: cora"
     advance_time(net, 9)
     sync_all(net)
     view = get_poll(net, proposal["id"])
     assert (view["tally"]["chosen"], view["counted"]["chosen"]) == (["cora"], ["cora"])
     assert dict(get_coop_state(net).offices["board"]).keys() == {net["cora"].member_id}
     minutes = json.dumps(net.run_operation("anna", member_operations.read_minutes))
-    assert "first choices: cora 3, bert 0; chosen: cora" in minutes
+    assert "first choices: cora 3, bert 0; selected: cora" in minutes
     assert "cora takes office: board" in minutes
 
 
@@ -74,16 +74,18 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
 
     net.clock.tick(15 * 24 * 60)
     (note,) = net.run_operation("anna", founding.show_status)["notes"]
-    assert "The term of the elected tellers ends on" in note
+    assert "The elected tellers' term ends on" in note
     core = net["anna"].context
     (reminder,) = core.database.read(get_due_reminders, core, "http://anna.test")
     assert (reminder.body["kind"], note in reminder.body["text"]) == ("tellers", True)
     core.write(mark_reminder_sent, core, reminder.notification_id)
     assert core.database.read(get_due_reminders, core, "http://anna.test") == []
     open_poll(net, effect=effect, window_ms=DAY_MS)
-    assert net.run_operation("anna", member_operations.show_tellers)["warning"] is None, "an election is under way"
+    assert net.run_operation("anna", member_operations.show_tellers)["warning"] is None, "an election is in progress"
 
     net.clock.tick(30 * 24 * 60)
     advance_time(net, 9)
     assert (get_coop_state(net).elected, net.run_operation("anna", founding.show_status)["notes"]) == ((), [])
-    assert "those who are here longest sign" in json.dumps(net.run_operation("anna", member_operations.read_minutes))
+    assert "the longest-standing members take over" in json.dumps(
+        net.run_operation("anna", member_operations.read_minutes)
+    )

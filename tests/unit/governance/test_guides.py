@@ -59,7 +59,7 @@ def test_nodes_show_latest_version_and_keep_history(coop: InMemoryCoop) -> None:
         (2, coop["bert"].member_id.hex(), "more boxes"),
         (1, coop["anna"].member_id.hex(), ""),
     ]
-    with pytest.raises(NotFoundError, match="no such version"):
+    with pytest.raises(NotFoundError, match="This version of the guide does not exist"):
         coop.run_operation("cara", guides.show_guide, name="opening-a-shop", number=3)
 
 
@@ -115,7 +115,7 @@ def test_edit_of_stale_version_is_rejected(coop: InMemoryCoop) -> None:
     write_guide(coop, "anna", "Second.", after_ms=seen_ms)
     with pytest.raises(InvalidInputError, match="newer version"):
         write_guide(coop, "bert", "Mine.", after_ms=seen_ms)
-    with pytest.raises(InvalidInputError, match="such a page already"):
+    with pytest.raises(InvalidInputError, match="This guide already exists"):
         write_guide(coop, "bert", "Mine.", after_ms=0)
     assert read_guide_texts(coop) == ["Second."] * 3
 
@@ -124,9 +124,9 @@ def test_edit_of_stale_version_is_rejected(coop: InMemoryCoop) -> None:
     ("fields", "message"),
     [
         ({"title": "!"}, "letters or digits"),
-        ({"text": " \n"}, "Write something"),
-        ({"language": "german"}, "two letters"),
-        ({"text": "x" * 8_001}, "cannot be published"),
+        ({"text": " \n"}, "The guide is empty"),
+        ({"language": "german"}, "two-letter language code"),
+        ({"text": "x" * 8_001}, "Cannot publish"),
     ],
 )
 def test_invalid_guide_is_rejected(coop: InMemoryCoop, fields: dict[str, str], message: str) -> None:
@@ -180,7 +180,7 @@ def test_former_editor_cannot_backdate_a_guide(net: InMemoryCoop) -> None:
         )
         return count
 
-    assert count_countersigned("bert") == 0, "what was written in time may still be on its way"
+    assert count_countersigned("bert") == 0, "records written during the term may still be in transit"
     net.clock.tick(11)
     assert [count_countersigned(name) for name in ("anna", "cara", "bert", "bert")] == [0, 1, 1, 0]
 

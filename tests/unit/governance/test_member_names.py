@@ -31,10 +31,10 @@ def test_name_or_id_prefix_resolves_to_member(text: str) -> None:
 
 
 def test_ambiguous_or_unknown_name_is_rejected() -> None:
-    with pytest.raises(InvalidInputError, match=r"fits Anna \(abababababab\), Anna's Bread \(abcdabcdabcd\)"):
+    with pytest.raises(InvalidInputError, match=r"matches Anna \(abababababab\), Anna's Bread \(abcdabcdabcd\)"):
         resolve_member("ann", MEMBERS, "the list")
     for text in ("", "abc", "Zorro", "ff" * 20):
-        with pytest.raises(NotFoundError, match="`the list` lists all"):
+        with pytest.raises(NotFoundError, match="Run `the list` to list names and IDs"):
             resolve_member(text, MEMBERS, "the list")
     with pytest.raises(InvalidInputError, match="and 3 more"):
         resolve_member("x", [(bytes([index]) * 20, f"x{index}") for index in range(8)], "the list")
@@ -61,14 +61,14 @@ def test_identical_names_are_shown_with_id_prefix(net: InMemoryCoop) -> None:
 
 
 CONFUSABLE_NAMES = {
-    "a mark for the direction of reading": "Valley\u200e Shop",
-    "an override": "\u202dValley Shop\u202c",
-    "a sign without width": "Val\u200bley Shop",
-    "letters of another alphabet": "V\u0430ll\u0435y Sh\u043ep",
+    "left-to-right mark": "Valley\u200e Shop",
+    "bidi override": "\u202dValley Shop\u202c",
+    "zero-width space": "Val\u200bley Shop",
+    "Cyrillic homoglyphs": "V\u0430ll\u0435y Sh\u043ep",
     "full width": "\uff36alley Shop",
-    "another space": "Valley\u00a0Shop",
+    "no-break space": "Valley\u00a0Shop",
     "figures": "Va11ey Sh0p",
-    "an accent": "Vall\u00e9y Shop",
+    "accent": "Vall\u00e9y Shop",
 }
 
 

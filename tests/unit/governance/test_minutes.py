@@ -45,7 +45,7 @@ def test_minutes_record_founding_and_admissions(four_members: InMemoryCoop) -> N
     assert [block["page"] for block in blocks] == [0, 1, 2, 3]
     assert get_entry_texts(blocks[:2]) == [
         "The co-op is founded by anna.",
-        "bert joins, brought in by anna.",
+        "bert joins, invited by anna.",
         "The tellers are now anna, bert.",
     ]
     assert (blocks[0]["secretary"], blocks[0]["signed_by"]) == (None, [])
@@ -60,11 +60,11 @@ def test_minutes_record_poll_from_opening_to_effect(four_members: InMemoryCoop) 
     )
     opened, counted = read_minutes(four_members)[-2:]
     assert get_entry_texts([opened, counted]) == [
-        "Put to the vote: 'Open on Mondays?', proposed by anna; if carried, it sets the fee on members' sales to "
-        "0.8 %. 4 may vote, from then to then.",
-        "'Open on Mondays?': 2 yes, 1 no. 3 of 4 voted; the quorum of 1 is reached. Carried.",
-        "In force: 'Open on Mondays?'.",
-        "The fee on members' sales: 0.8 %, until now 0 %.",
+        "Poll opened: 'Open on Mondays?', proposed by anna; if passed, it sets the fee on members' sales to "
+        "0.8 %. 4 eligible to vote, from then to then.",
+        "'Open on Mondays?': 2 yes, 1 no. 3 of 4 voted; quorum of 1 reached. Passed.",
+        "In effect: 'Open on Mondays?'.",
+        "The fee on members' sales: 0.8 %, previously 0 %.",
     ]
     entry = counted["entries"][0]
     assert (entry["what"], entry["poll"], entry["title"]) == ("counted", poll, "Open on Mondays?")
@@ -80,12 +80,12 @@ def test_minutes_record_suspension_and_expulsion_by_name(four_members: InMemoryC
     run_poll(four_members, YES, effect={"what": "expel", "member": dora})
     texts = get_entry_texts(read_minutes(four_members))
     assert texts[-4:] == [
-        "'Open on Mondays?': 4 yes, 0 no. 4 of 4 voted; the quorum of 1 is reached. Carried.",
-        "In force: 'Open on Mondays?'.",
+        "'Open on Mondays?': 4 yes, 0 no. 4 of 4 voted; quorum of 1 reached. Passed.",
+        "In effect: 'Open on Mondays?'.",
         "dora is expelled.",
         texts[-1],
     ]
-    assert texts.index("dora is not suspended any more.") < texts.index("dora is expelled.")
+    assert texts.index("dora is no longer suspended.") < texts.index("dora is expelled.")
 
 
 def test_minutes_record_missed_quorum(four_members: InMemoryCoop) -> None:
@@ -94,11 +94,11 @@ def test_minutes_record_missed_quorum(four_members: InMemoryCoop) -> None:
     cast_ballots(four_members, poll, anna="yes")
     advance_time(four_members, 22)
     assert get_entry_texts(read_minutes(four_members)[-1:]) == [
-        "'Open on Mondays?': 1 yes, 0 no. 1 of 4 voted; 2 more needed for the quorum of 3. "
-        "Too few have voted: the poll is open once more, until then."
+        "'Open on Mondays?': 1 yes, 0 no. 1 of 4 voted; 2 more needed for the quorum of 3. Quorum not reached: "
+        "the poll is reopened until then."
     ]
     advance_time(four_members, 22)
-    assert "Not carried: too few have voted, twice." in get_entry_texts(read_minutes(four_members)[-1:])[0]
+    assert "Not passed: the quorum was missed twice." in get_entry_texts(read_minutes(four_members)[-1:])[0]
     assert read_minutes(four_members)[-1]["entries"][0]["poll"] == poll
 
 
@@ -140,7 +140,7 @@ def test_minutes_record_election_result(four_members: InMemoryCoop) -> None:
     cast_ballots(four_members, poll, anna=[1, 0], bert=[1, 0], carl=[0, 1], dora="abstain")
     advance_time(four_members)
     texts = get_entry_texts(read_minutes(four_members)[-1:])
-    assert texts[0].startswith("'Board': first choices: bert 2, anna 1, carl 0, 1 abstained; chosen: bert, anna. ")
+    assert texts[0].startswith("'Board': first choices: bert 2, anna 1, carl 0, 1 abstained; selected: bert, anna. ")
     assert {"anna takes office: board, until then.", "bert takes office: board, until then."} <= set(texts)
     advance_time(four_members, 20)
     run_poll(four_members, YES)

@@ -31,7 +31,7 @@ def test_parse_duration(text: str, duration_ms: int) -> None:
 
 @pytest.mark.parametrize("text", ["", "7", "d", "-1d", "1.5h", "11y", "9" * 30 + "s", "3 months", "٣d", "yesterday"])
 def test_invalid_duration_is_rejected(text: str) -> None:
-    with pytest.raises(InvalidInputError, match="write 20s"):
+    with pytest.raises(InvalidInputError, match="use 20s"):
         governance_parsing.parse_duration(text)
 
 
@@ -65,9 +65,9 @@ def test_value_is_parsed_by_unit_suffix_of_its_name(name: str, text: str, value:
 
 
 def test_percentage_without_unit_is_ambiguous() -> None:
-    with pytest.raises(InvalidInputError, match="could mean two things"):
+    with pytest.raises(InvalidInputError, match="is ambiguous"):
         governance_parsing.parse_policy_value("fee_bp", "2")
-    with pytest.raises(InvalidInputError, match="is not a share"):
+    with pytest.raises(InvalidInputError, match="is not a percentage"):
         governance_parsing.parse_policy_value("fee_bp", "yes")
 
 
@@ -95,15 +95,15 @@ def test_parse_choice(text: str, method: str, choice: governance_parsing.BallotC
 @pytest.mark.parametrize(
     ("text", "method", "message"),
     [
-        ("maybe", "yes_no", "say yes, no or abstain"),
-        ("", "ranked", "Name each choice once, the best first, such as 'Anna > Bert'"),
-        ("Anna > Anna", "ranked", "Name each choice once"),
-        ("4", "approval", "'4' is not one of the choices: 1 Anna, 2 Bert, 3 Anna's Bread"),
-        ("An", "approval", "fits several choices"),
-        ("Anna=6", "score", "0 to 5, such as 'Anna=5, Bert=2'"),
-        ("Anna", "score", "gives no points"),
+        ("maybe", "yes_no", "use yes, no or abstain"),
+        ("", "ranked", "List each option once, best first, such as 'Anna > Bert'"),
+        ("Anna > Anna", "ranked", "List each option once"),
+        ("4", "approval", "'4' is not one of the options: 1 Anna, 2 Bert, 3 Anna's Bread"),
+        ("An", "approval", "matches several options"),
+        ("Anna=6", "score", "0 to 5 points, such as 'Anna=5, Bert=2'"),
+        ("Anna", "score", "is not a valid score"),
         ("", "star", "Give points from 0 to 5"),
-        ("Anna=1, 1=2", "score", "has points twice"),
+        ("Anna=1, 1=2", "score", "is scored twice"),
     ],
 )
 def test_invalid_choice_error_explains_format(text: str, method: str, message: str) -> None:
@@ -113,7 +113,7 @@ def test_invalid_choice_error_explains_format(text: str, method: str, message: s
 
 
 def test_text_is_rejected_in_numeric_poll() -> None:
-    with pytest.raises(InvalidInputError, match="asks for one"):
+    with pytest.raises(InvalidInputError, match="enter a number or abstain"):
         governance_parsing.parse_choice("many", "number", [], "seconders")
 
 

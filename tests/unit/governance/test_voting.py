@@ -37,7 +37,7 @@ def test_nodes_agree_on_tally_and_block_finalizes_it(five_members: InMemoryCoop)
     assert get_vote_counts(five_members, poll) == (0, 0, 0)
     cast_ballots(five_members, poll, anna="yes", bert="no", cora="yes", dora="abstain")
     assert get_vote_counts(five_members, poll) == (2, 1, 1)
-    assert not get_poll(five_members, poll)["official"], "until a page says so, a count is provisional"
+    assert not get_poll(five_members, poll)["official"], "a tally is provisional until it is in a block"
     advance_time(five_members)
     ended = get_poll(five_members, poll)
     assert (ended["state"], ended["official"], ended["tally"]["voters"]) == ("enacted", True, 4)
@@ -98,7 +98,7 @@ def test_member_admitted_after_record_date_cannot_vote(five_members: InMemoryCoo
     five_members.sync_blocks()
     five_members.connect("fine")
     assert five_members["fine"].context.is_member
-    with pytest.raises(NodeError, match="You have no vote here"):
+    with pytest.raises(NodeError, match="You are not eligible for this poll"):
         cast_ballots(five_members, poll, fine="yes")
     outcome = five_members.submit_items(
         "anna", None, ItemKind.STATEMENT, sign_ballot(five_members, "fine", poll, "yes", 1)
@@ -136,14 +136,16 @@ def test_quorum_and_threshold_are_fixed_when_poll_opens(five_members: InMemoryCo
 
 
 def test_invalid_proposal_or_ballot_gives_clear_error(five_members: InMemoryCoop) -> None:
-    with pytest.raises(InvalidInputError, match="one decision may set the fee on members' sales from 0 % to 1 %"):
+    with pytest.raises(
+        InvalidInputError, match="one decision can set the fee on members' sales to between 0 % and 1 %"
+    ):
         open_poll(five_members, effect={"what": "set", "name": "fee_bp", "value": 500})
-    with pytest.raises(InvalidInputError, match="This proposal cannot be made"):
+    with pytest.raises(InvalidInputError, match="Invalid proposal"):
         open_poll(five_members, title="")
-    with pytest.raises(NotFoundError, match="No proposal begins with 'abc'"):
+    with pytest.raises(NotFoundError, match="No proposal ID starts with 'abc'"):
         cast_ballots(five_members, "abc", anna="yes")
     poll = open_poll(five_members)
-    with pytest.raises(InvalidInputError, match="'maybe' is no answer to this question"):
+    with pytest.raises(InvalidInputError, match="'maybe' is not a valid answer"):
         cast_ballots(five_members, poll, anna="maybe")
     cast_ballots(five_members, poll, anna="yes")
     assert get_vote_counts(five_members, poll) == (1, 0, 0)
@@ -156,7 +158,7 @@ def test_unadmitted_applicant_cannot_propose(net: InMemoryCoop) -> None:
     assert bundle is not None
     core = net["bert"].context
     core.write(core.import_genesis, bundle, net["anna"].context.require_membership().coop_id)
-    with pytest.raises(NodeError, match="the tellers have not signed a page that admits it"):
+    with pytest.raises(NodeError, match="the tellers have not finalized a block that admits it"):
         net.run_operation("bert", governance_operations.create_proposal, title="Open on Mondays?")
 
 

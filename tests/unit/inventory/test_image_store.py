@@ -81,7 +81,7 @@ def test_own_image_limit_error_names_the_setting(tmp_path: Path) -> None:
     with pytest.raises(NodeError, match="most_own_pictures_mb") as caught:
         store.add_own_image(make_image(2))
     assert caught.value.status == 507
-    assert store.add_own_image(make_image(0)) == first, "what is here already takes no more room"
+    assert store.add_own_image(make_image(0)) == first, "a duplicate needs no extra space"
     get_image_path(tmp_path / "full" / "own", first.hex()).unlink()
     store.add_own_image(make_image(2))
     assert len(list_files(tmp_path / "full")) == 2
@@ -105,7 +105,7 @@ def test_io_error_is_not_reported_as_full_disk(tmp_path: Path, monkeypatch: pyte
         raise OSError(errno.EIO, os.strerror(errno.EIO))
 
     monkeypatch.setattr(image_store, "write_durably", fail)
-    with pytest.raises(NodeError, match="The disk fails: run `coopnode doctor`"):
+    with pytest.raises(NodeError, match="The disk reports I/O errors: run `coopnode doctor`"):
         ImageStore(tmp_path, max_cache_bytes=250).add_own_image(make_image())
 
 

@@ -96,7 +96,7 @@ def test_corrupt_or_truncated_backup_leaves_node_unchanged(
     before = sorted(path.name for path in pair.get_data_dir("anna").path.iterdir())
     for corrupt in (original[:offset] + bytes([original[offset] ^ 1]) + original[offset:][1:], original[:offset]):
         file.write_bytes(corrupt)
-        with pytest.raises(NodeError, match=r"damaged|no backup"):
+        with pytest.raises(NodeError, match=r"corrupt|not created by `coopnode backup`"):
             restore_backup(pair, file, passphrase=passphrase)
         assert sorted(path.name for path in pair.get_data_dir("anna").path.iterdir()) == before
     assert pair.start("anna").get_titles() == {"1": "Bread"}
@@ -112,7 +112,7 @@ def test_corrupt_database_page_is_detected(pair: InMemoryCoop, monkeypatch: pyte
         path.write_bytes(data)
 
     monkeypatch.setattr(snapshot, "create_snapshot", copy_and_corrupt)
-    with pytest.raises(StorageError, match="Take another backup"):
+    with pytest.raises(StorageError, match="Use another backup"):
         backup.verify_backup(create_backup(pair), None)
 
 
@@ -156,7 +156,7 @@ def test_interrupted_restore_leaves_old_or_new_node(pair: InMemoryCoop, renames:
         anna = pair.start("anna")
         assert anna.get_titles() == {"1": "Bread"}
         pair.stop("anna")
-    assert number > 5, "it has stopped in many places"
+    assert number > 5, "the restore should have been interrupted at many points"
 
 
 def test_failed_restore_keeps_old_node(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -230,7 +230,9 @@ def test_replaced_node_is_synced_after_being_moved_aside(pair: InMemoryCoop, syn
     pair.stop("anna")
     before = restore_backup(pair, file).previous_path
     assert before is not None
-    assert synced[synced.index(before) + 1] == pair.get_data_dir("anna").path, "before it is gone from its place"
+    assert synced[synced.index(before) + 1] == pair.get_data_dir("anna").path, (
+        "sync the new location before the old one"
+    )
 
 
 def test_pruning_keeps_latest_backups_and_unrelated_files(pair: InMemoryCoop) -> None:
@@ -247,7 +249,7 @@ def test_pruning_keeps_latest_backups_and_unrelated_files(pair: InMemoryCoop) ->
 
 def test_existing_file_and_concurrent_backup_are_rejected(pair: InMemoryCoop) -> None:
     file = create_backup(pair)
-    with pytest.raises(InvalidInputError, match="exists already"):
+    with pytest.raises(InvalidInputError, match="already exists"):
         create_backup(pair, destination=file)
     with backup.backup_lock(pair.get_data_dir("anna")), pytest.raises(NodeError, match="Another backup"):
         create_backup(pair)
@@ -290,7 +292,7 @@ def test_backup_from_before_recovery_needs_new_recovery_key(pair: InMemoryCoop) 
     restore_backup(pair, file)
     anna = pair.start("anna")
     pair.connect("anna")
-    with pytest.raises(NodeError, match="have no say any more"):
+    with pytest.raises(NodeError, match="keys are no longer valid"):
         pair.run_operation("anna", keys.rotate_keys)
     pair.run_operation("anna", keys.rotate_keys, recovery=recovery_key)
     pair.connect("anna")

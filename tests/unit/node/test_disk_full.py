@@ -43,10 +43,10 @@ def test_full_disk_raises_alert_and_reads_continue(net: InMemoryCoop) -> None:
     net.create_coop("anna")
     core = net["anna"].context
     simulate_full_disk(core.database)
-    with pytest.raises(StorageUnavailableError, match=r"^The disk is full: free some space for .* and try again"):
+    with pytest.raises(StorageUnavailableError, match=r"^The disk is full\. Free up space in .* and try again"):
         core.database.write(write_large_value)
     (alert,) = core.database.read(get_alerts, core)
-    assert "The disk of this node takes nothing" in alert["text"]
+    assert "The disk is full or failing" in alert["text"]
     free_disk(core.database)
     core.database.write(write_large_value)
     assert core.database.read(get_alerts, core) == []
@@ -54,7 +54,7 @@ def test_full_disk_raises_alert_and_reads_continue(net: InMemoryCoop) -> None:
 
 @pytest.mark.parametrize(
     ("code", "message"),
-    [(errno.ENOSPC, "The disk is full"), (errno.EROFS, "cannot be written"), (errno.EIO, "The disk fails")],
+    [(errno.ENOSPC, "The disk is full"), (errno.EROFS, "Cannot write to"), (errno.EIO, "Disk I/O error")],
 )
 def test_os_errors_in_transaction_become_disk_errors(tmp_path: Path, code: int, message: str) -> None:
     store = open_database(tmp_path / "node.db")
@@ -105,7 +105,7 @@ async def test_node_catches_up_with_peers_after_disk_recovers(tmp_path: Path) ->
 
     monitor = asyncio.create_task(disk_full.monitor_disk(store, try_write, FakePeers()))
     await asyncio.sleep(0)
-    assert not tries, "a disk that takes everything is left alone"
+    assert not tries, "a healthy disk is not probed"
     simulate_full_disk(store)
     with pytest.raises(StorageUnavailableError):
         store.write(write_large_value)

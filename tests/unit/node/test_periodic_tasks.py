@@ -48,7 +48,7 @@ async def test_totals_are_stored_in_background(post: FakeTransport, monkeypatch:
     with pytest.raises(StopLoopError):
         await periodic_tasks.run_periodic_tasks(host, sleep)
     assert waits == [periodic_tasks.BUSY_INTERVAL_S] * 2 + [periodic_tasks.IDLE_INTERVAL_S] * 2, (
-        "one member at a time, then it rests"
+        "one member per step, then the idle interval"
     )
     assert host.action_count == 1
     membership = host.context.require_membership()

@@ -19,7 +19,7 @@ MAX_EXPOSURE = 20
 
 def run_systemd_analyze(*args: str) -> str:
     if shutil.which("systemd-analyze") is None:
-        pytest.skip("needs systemd-analyze, of Debian's package systemd")
+        pytest.skip("requires systemd-analyze (Debian package systemd)")
     process = subprocess.run(["systemd-analyze", *args], capture_output=True, text=True, check=False)
     output = process.stdout + process.stderr
     assert process.returncode == 0, output

@@ -45,10 +45,10 @@ def test_pre_upgrade_backup_holds_the_earlier_version(data_dir: DataDirectory, t
     assert f"coopnode restore {copy}" in message
     assert copy.stat().st_mode & 0o077 == 0
     assert backup.verify_backup(copy, None).name == "Mill"
-    assert back_up(data_dir) == message, "an upgrade that did not get to its end makes no second copy"
+    assert back_up(data_dir) == message, "an interrupted upgrade makes no second backup"
 
     open_database(data_dir.database).close()
-    assert back_up(data_dir) == "", "there is nothing left to take over"
+    assert back_up(data_dir) == "", "nothing is left to upgrade"
     extracted = DataDirectory(tmp_path / "taken")
     extracted.create()
     backup._extract_backup(copy, None, extracted)
@@ -73,7 +73,7 @@ def test_only_latest_pre_upgrade_backup_is_kept(data_dir: DataDirectory) -> None
 
 def test_full_disk_gives_warning_instead_of_backup(data_dir: DataDirectory, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 1_000_000)
-    assert "No copy of it was kept: the disk has no room for it (67 MB are missing)" in back_up(data_dir)
+    assert "No backup was made: not enough disk space (67 MB more needed)" in back_up(data_dir)
 
     def raise_disk_full(*_: Any) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -82,7 +82,7 @@ def test_full_disk_gives_warning_instead_of_backup(data_dir: DataDirectory, monk
     monkeypatch.setattr(backup, "write_backup", raise_disk_full)
     monkeypatch.setattr(os, "link", raise_disk_full)  # also disable hard links
     monkeypatch.setattr(shutil, "copyfile", lambda source, target: Path(target).write_bytes(Path(source).read_bytes()))
-    assert "No copy of it was kept: the disk did not take it" in back_up(data_dir)
+    assert "No backup was made: it could not be written to disk" in back_up(data_dir)
     assert not data_dir.database_copy.exists()
     assert not upgrade.list_upgrade_backups(data_dir)
 
@@ -94,7 +94,9 @@ def test_older_version_suggests_restoring_the_backup(data_dir: DataDirectory) ->
     connection.execute("UPDATE _sqlite_migrations SET name = 'm999_later' WHERE name = 'm018_bills'")
     connection.commit()
     connection.close()
-    with pytest.raises(StorageError, match=r"nothing was changed\. Or go back .*: coopnode restore .*\.backup$"):
+    with pytest.raises(
+        StorageError, match=r"Nothing was changed\. Or restore the backup .*: coopnode restore .*\.backup$"
+    ):
         back_up(data_dir)
 
 

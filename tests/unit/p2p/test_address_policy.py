@@ -376,7 +376,7 @@ async def test_redirects_are_never_followed(canary_server: CanaryServer) -> None
 
     async with run_canary(redirect) as first:
         async with open_client(AddressPolicy(frozenset(AddressKind), strict=False)) as client:
-            with pytest.raises(AddressNotAllowedError, match="elsewhere"):
+            with pytest.raises(AddressNotAllowedError, match="redirects to another URL"):
                 await client.ws_connect(f"http://127.0.0.1:{first.port}/gossip/v1")
         assert (first.calls, canary_server.calls) == (1, 0)
         async with aiohttp.ClientSession() as client:  # Control: an unprotected client follows the redirect.

@@ -46,7 +46,7 @@ async def node_and_peer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Asyn
                     )
                 )["id"]
             await anna.run_operation(governance_operations.comment_on_proposal, proposal=poll, text=TEXT)
-        await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for all of it")
+        await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
         await cluster.stop("bert")
         core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
         # Let the peer send the maximum number of requests; an honest node sends half as many.
@@ -93,16 +93,17 @@ async def test_send_buffer_is_bounded_and_drains_when_peer_reads(
     monkeypatch.setattr(PeerConnection, "_update_backpressure", record_peak)
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await wait_until(
-            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest), "for its own question"
+            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
+            "for the node's first request",
         )
         connection = await request_without_reading(peer, anna, REQUEST_COUNT)
-        await wait_until(lambda: connection.is_full, "for a full link")
+        await wait_until(lambda: connection.is_full, "for a full send buffer")
         gate = anna.node.gossiper.request_limiter
-        await wait_until(lambda: (gate._active, gate.queued_count) == (0, 0), "for those who could still have a turn")
+        await wait_until(lambda: (gate._active, gate.queued_count) == (0, 0), "for the limiter to drain")
         assert connection.unsent_bytes < SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES
-        assert anna.node.gossiper._pending_requests[connection] > 0, "the rest has not been made yet"
+        assert anna.node.gossiper._pending_requests[connection] > 0, "the remaining responses are not built yet"
         peer.reading.set()
-        await wait_until(lambda: count_full_responses(peer) == REQUEST_COUNT, "for all answers")
+        await wait_until(lambda: count_full_responses(peer) == REQUEST_COUNT, "for all responses")
         assert peer.closed is None
     # Two responses may be in progress when the third fills the buffer.
     assert peaks[-1] < SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES < 32 * MIB
@@ -116,11 +117,13 @@ async def test_send_buffer_grows_without_limit_if_bound_is_disabled(
     monkeypatch.setattr(p2p_connection, "SEND_HIGH_WATER_BYTES", 10**9)
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await wait_until(
-            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest), "for its own question"
+            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
+            "for the node's first request",
         )
         connection = await request_without_reading(peer, anna, REQUEST_COUNT)
         await wait_until(
-            lambda: connection.unsent_bytes > SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES, "for too much"
+            lambda: connection.unsent_bytes > SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES,
+            "for the buffer to exceed the bound",
         )
 
 
@@ -131,17 +134,18 @@ async def test_peer_that_floods_without_reading_is_disconnected(
     monkeypatch.setattr(p2p_connection, "MAX_UNSENT_BYTES", SEND_HIGH_WATER_BYTES + 3 * MAX_RESPONSE_BYTES)
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await wait_until(
-            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest), "for its own question"
+            lambda: peer.get_received(ChangesRequest) or peer.get_received(ReconcileRequest),
+            "for the node's first request",
         )
         connection = await request_without_reading(peer, anna, 4)
         # With pacing, the pings would be read so slowly that the kernel could buffer all the pongs.
         monkeypatch.setattr(connection, "_pace", skip_pacing)
-        await wait_until(lambda: connection.is_full, "for a full link")
+        await wait_until(lambda: connection.is_full, "for a full send buffer")
         ping = encode_wire_message(PingMessage(1))
         with contextlib.suppress(ConnectionError):  # the connection may close while sending
             while connection.is_open:
                 await peer.send_bytes(ping)
-    await wait_until(lambda: anna.get_rejections().get("too_many") == 1, "for the count")
+    await wait_until(lambda: anna.get_rejections().get("too_many") == 1, "for the rejection count")
 
 
 async def test_pings_are_answered_while_peer_keeps_reading(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
@@ -149,5 +153,5 @@ async def test_pings_are_answered_while_peer_keeps_reading(node_and_peer: tuple[
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         for number in range(2_000):
             await peer.send(PingMessage(number))
-        await wait_until(lambda: len(peer.get_received(PongMessage)) == 2_000, "for all")
+        await wait_until(lambda: len(peer.get_received(PongMessage)) == 2_000, "for all pongs")
         assert peer.closed is None

@@ -50,7 +50,7 @@ async def wait_for_convergence(*nodes: LiveNode) -> None:
             == len({node.get_frontier() for node in nodes})
         )
 
-    await wait_until(has_converged, "for equal states")
+    await wait_until(has_converged, "for convergence")
 
 
 def get_connection(node: LiveNode, other: LiveNode) -> PeerConnection | None:
@@ -59,18 +59,18 @@ def get_connection(node: LiveNode, other: LiveNode) -> PeerConnection | None:
 
 async def test_broadcast_reaches_all_nodes_without_full_mesh(cluster: LiveCluster) -> None:
     nodes = await cluster.create_coop(*NAMES)
-    await wait_until(lambda: all(len(node.node.gossiper.get_neighbors()) >= 3 for node in nodes), "for links")
+    await wait_until(lambda: all(len(node.node.gossiper.get_neighbors()) >= 3 for node in nodes), "for connections")
     for number in range(5):
         for node in nodes:
             await node.add_listing(f"article-{number}", f"of {node.name}")
     await wait_for_convergence(*nodes)
     assert all(len(node.get_roots()) == len(NAMES) for node in nodes)
     connection_count = sum(len(node.node.gossiper.get_connections()) for node in nodes)
-    assert connection_count < len(NAMES) * (len(NAMES) - 1), "a full mesh"
+    assert connection_count < len(NAMES) * (len(NAMES) - 1), "unexpected full mesh"
     lazy = [
         connection for node in nodes for connection in node.get_open_connections() if not is_eager(node, connection)
     ]
-    assert lazy, "nobody has asked for names only"
+    assert lazy, "no connection was pruned to lazy mode"
     assert [node.get_rejections() for node in nodes] == [{}] * len(nodes)
 
 
@@ -90,7 +90,7 @@ async def test_unconnected_nodes_sync_through_a_visit(cluster: LiveCluster) -> N
         assert node.node._dialer is not None
         node.node._dialer.dial_missing_peers = lambda: None  # type: ignore[method-assign]  # prevent new connections
     await wait_until(
-        lambda: get_connection(anna, bert) is None and get_connection(bert, anna) is None, "for the link to end"
+        lambda: get_connection(anna, bert) is None and get_connection(bert, anna) is None, "for the disconnect"
     )
     for node in list(cluster.nodes.values())[2:]:
         await cluster.stop(node.name)
@@ -99,7 +99,7 @@ async def test_unconnected_nodes_sync_through_a_visit(cluster: LiveCluster) -> N
     assert anna.get_frontier() != bert.get_frontier()
     dialer = anna.node._dialer
     assert dialer is not None
-    await wait_until(lambda: dialer.visit(bert.context.member_id), "for an address that may be called now")
+    await wait_until(lambda: dialer.visit(bert.context.member_id), "for a dialable address")
     await wait_until(lambda: get_connection(anna, bert) is not None, "for the visit")
     visit = get_connection(anna, bert)
     assert visit is not None
@@ -134,7 +134,7 @@ async def test_anti_entropy_covers_neighbors_and_other_members(
     caught_up.clear()
     for _ in range(10):
         unable_to_dial.sync_with_random_peer()
-    assert len(caught_up) == 10, "a neighbour where there is no way to another"
+    assert len(caught_up) == 10, "falls back to a neighbor if no one can be dialed"
 
 
 @pytest.mark.parametrize("mute", [True, False])
@@ -158,7 +158,7 @@ async def test_outbound_peer_that_relays_nothing_is_dropped(
         await publisher.add_listing(f"article-{number}", "news")
         await wait_until(
             lambda: anna.get_roots()[publisher.context.member_id] == publisher.get_roots()[publisher.context.member_id],
-            "for news",
+            "for the new head",
         )
     broadcaster = anna.node.gossiper.broadcaster
 
@@ -174,12 +174,12 @@ async def test_outbound_peer_that_relays_nothing_is_dropped(
             lambda tables: tables.gossip_items.list_by_kind(ItemKind.HEAD, publisher.context.member_id)
         )
         back.send(PushMessage([heads[0].data], [], []))
-        await wait_until(count_relayed, "for the peer to tell what it has")
+        await wait_until(count_relayed, "for the peer to relay an item")
     anti_entropy = AntiEntropy(anna.context, anna.node.gossiper, lambda _: False)
     anti_entropy.rotate_unproductive_peer()
     assert ours.is_open is not mute
     if not mute:
-        assert count_relayed() == 0, "a new time of trial begins"
+        assert count_relayed() == 0, "a new evaluation period starts"
 
 
 @pytest_asyncio.fixture
@@ -200,12 +200,12 @@ async def test_inbound_connections_are_refused_at_the_limit(
     anna, core = node_and_peer
     monkeypatch.setattr(overlay, "MAX_PEER_CONNECTIONS", 0)
     async with connect_peer(core, anna, honest_responder(core)) as peer:
-        await wait_until(lambda: anna.node.gossiper.get_connections() != {}, "for the link")
+        await wait_until(lambda: anna.node.gossiper.get_connections() != {}, "for the connection")
         await peer.send(PingMessage(1))
-        assert peer.session.state is session.SessionState.OPEN, "a full mesh takes everybody"
+        assert peer.session.state is session.SessionState.OPEN, "a full mesh accepts every member"
     monkeypatch.setattr(overlay, "FULL_MESH_MEMBERS", 0)
     async with connect_peer(core, anna, honest_responder(core)) as peer:
-        await wait_until(lambda: peer.bye_reason, "for the goodbye")
+        await wait_until(lambda: peer.bye_reason, "for the Bye message")
         assert peer.bye_reason == "leaving"
     assert not anna.get_rejections()
 
@@ -218,13 +218,17 @@ async def test_silent_peer_is_suspected_until_it_responds(
     monkeypatch.setattr(session, "SUSPECT_AFTER_MS", 50)
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         peer_id = core.member_id
-        await wait_until(lambda: peer_id in anna.node.gossiper.get_neighbors(), "for the link")
+        await wait_until(lambda: peer_id in anna.node.gossiper.get_neighbors(), "for the connection")
         monkeypatch.setattr(peer.session, "data_to_send", list)  # stop sending pongs
-        await wait_until(lambda: anna.node.gossiper.get_neighbors()[peer_id].is_unresponsive, "for the suspicion")
+        await wait_until(
+            lambda: anna.node.gossiper.get_neighbors()[peer_id].is_unresponsive, "for the peer to be suspected"
+        )
         assert anna.node.gossiper.get_connections(), "it may only be slow"
         monkeypatch.undo()
         await peer.send(PingMessage(7))
-        await wait_until(lambda: not anna.node.gossiper.get_neighbors()[peer_id].is_unresponsive, "for it to be heard")
+        await wait_until(
+            lambda: not anna.node.gossiper.get_neighbors()[peer_id].is_unresponsive, "for the suspicion to clear"
+        )
 
 
 async def test_own_items_are_pushed_after_prune_and_have_triggers_graft(
@@ -238,7 +242,7 @@ async def test_own_items_are_pushed_after_prune_and_have_triggers_graft(
         return honest_responder(core)(message)
 
     async with connect_peer(core, anna, reply) as peer:
-        await wait_until(lambda: any(isinstance(entry, ChangesRequest) for entry in received), "for the link")
+        await wait_until(lambda: any(isinstance(entry, ChangesRequest) for entry in received), "for the connection")
         await peer.send(PruneMessage())
         await peer.send(PingMessage(1))
         await asyncio.sleep(0)
@@ -246,4 +250,4 @@ async def test_own_items_are_pushed_after_prune_and_have_triggers_graft(
         await wait_until(lambda: any(isinstance(entry, PushMessage) for entry in received), "for a head")
         assert not any(isinstance(entry, HaveMessage) for entry in received)
         await peer.send(HaveMessage(bytes(8)))
-        await wait_until(lambda: GraftMessage(bytes(8)) in received, "for what was named to be asked for")
+        await wait_until(lambda: GraftMessage(bytes(8)) in received, "for the Graft")

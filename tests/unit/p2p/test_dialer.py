@@ -94,7 +94,7 @@ class DialerHarness:
         """Advance the clock, run the dialer once and wait for its attempts to finish."""
         self.net.clock.now_us += int(seconds * 1_000_000)
         dialer.dial_missing_peers()
-        await wait_until(lambda: not dialer._dialing, "for the tries to end")
+        await wait_until(lambda: not dialer._dialing, "for the dial attempts to finish")
 
 
 @pytest_asyncio.fixture
@@ -215,13 +215,13 @@ async def test_public_node_skips_and_counts_loopback_contacts(tmp_path: Path, mo
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
         await cluster.stop("bert")  # nodes do not dial while they are connected
-        await wait_until(lambda: anna.get_rejections().get("address") == 1, "for the count")
+        await wait_until(lambda: anna.get_rejections().get("address") == 1, "for the rejection count")
         bert = await cluster.start("bert")
-        await wait_until(anna.get_open_connections, "for a link")
-        assert [connection.url for connection in anna.get_open_connections()] == [None], "bert has called"
+        await wait_until(anna.get_open_connections, "for a connection")
+        assert [connection.url for connection in anna.get_open_connections()] == [None], "bert should have dialed"
         assert "address" not in bert.get_rejections()
         await anna.add_listing("flour", "of anna")
-        await wait_until(lambda: bert.get_roots().get(anna.context.member_id), "for the catalogue")
+        await wait_until(lambda: bert.get_roots().get(anna.context.member_id), "for the catalog")
 
 
 # Rate limits
@@ -255,9 +255,9 @@ async def test_one_dial_attempt_per_member_at_a_time(harness: DialerHarness) -> 
             await asyncio.sleep(0.05)
         assert (first.calls + other.calls, len(dialer._dialing)) == (1, 1)
         release.set()
-        await wait_until(lambda: not dialer._dialing, "for the try to end")
+        await wait_until(lambda: not dialer._dialing, "for the first attempt to finish")
         dialer.dial_missing_peers()
-        await wait_until(lambda: not dialer._dialing, "for the other")
+        await wait_until(lambda: not dialer._dialing, "for the second attempt")
         assert (first.calls, other.calls) == (1, 1)
 
 

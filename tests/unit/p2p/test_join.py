@@ -27,7 +27,7 @@ async def test_member_name_requests_are_bounded_by_roster(
         nonlocal request_count
         if "members" in request.path:
             request_count += 1
-            assert request_count <= 10, "it is asked without end"
+            assert request_count <= 10, "too many member list requests"
             if lies:
                 name = {"member": f"{request_count:040x}", "name": "nobody"}
                 oversized = {"member": anna.context.member_id.hex(), "name": "long " * 100_000}

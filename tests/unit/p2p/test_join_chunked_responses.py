@@ -32,7 +32,7 @@ async def test_chunked_response_is_read_up_to_size_limit(monkeypatch: pytest.Mon
     app.router.add_get("/", handle_request)
     async with TestServer(app) as server, aiohttp.ClientSession() as client:
         if max_bytes < 3:
-            with pytest.raises(NodeError, match="more than a node may"):
+            with pytest.raises(NodeError, match="is too large"):
                 await join._get(client, str(server.make_url("/")))
         else:
             assert await join._get(client, str(server.make_url("/"))) == b"".join(PARTS)

@@ -61,7 +61,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[LiveCluster]:
 async def node_and_peer(cluster: LiveCluster) -> AsyncIterator[tuple[LiveNode, NodeContext]]:
     """Yield a running node and the context of an offline member for a scripted peer to use."""
     anna, bert = await cluster.create_coop("anna", "bert")
-    await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for equal states")
+    await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
     await cluster.stop("bert")
     with open_member_context(cluster, "bert") as core:
         yield anna, core
@@ -125,17 +125,15 @@ def make_non_canonical_contact(core: NodeContext) -> bytes:
 
 
 FORGED: dict[str, Callable[[NodeContext], PushMessage]] = {
-    "a head with a wrong signature": lambda core: PushMessage([corrupt_signature(make_head(core))], [], []),
-    "a head of another co-op": lambda core: PushMessage([make_foreign_head(core)], [], []),
-    "a head that is cut short": lambda core: PushMessage([make_head(core)[:-1]], [], []),
-    "a statement with a wrong signature": lambda core: PushMessage(
+    "head with invalid signature": lambda core: PushMessage([corrupt_signature(make_head(core))], [], []),
+    "head of another co-op": lambda core: PushMessage([make_foreign_head(core)], [], []),
+    "truncated head": lambda core: PushMessage([make_head(core)[:-1]], [], []),
+    "statement with invalid signature": lambda core: PushMessage(
         [], [corrupt_signature(sign_contact(as_signer(core), "B", revision=2**60))], []
     ),
-    "a statement with something behind it": lambda core: PushMessage(
-        [], [sign_contact(as_signer(core), "B") + b"\0"], []
-    ),
-    "a statement in a second encoding": lambda core: PushMessage([], [make_non_canonical_contact(core)], []),
-    "an identity statement that nobody signed": lambda core: PushMessage(
+    "statement with trailing bytes": lambda core: PushMessage([], [sign_contact(as_signer(core), "B") + b"\0"], []),
+    "non-canonical statement": lambda core: PushMessage([], [make_non_canonical_contact(core)], []),
+    "identity statement with invalid signature": lambda core: PushMessage(
         [], [], [corrupt_signature(rotate_keys(core).identity_log[-1])]
     ),
 }
@@ -158,7 +156,7 @@ async def assert_connection_alive(peer: ScriptedPeer) -> None:
     """Wait until everything sent has been processed and assert that the connection is still open."""
     pong_count = len(peer.get_received(PongMessage))
     await peer.send(PingMessage(7))
-    await wait_until(lambda: len(peer.get_received(PongMessage)) > pong_count, "for an answer")
+    await wait_until(lambda: len(peer.get_received(PongMessage)) > pong_count, "for a pong")
     assert peer.closed is None
 
 
@@ -173,12 +171,12 @@ async def test_forged_item_closes_connection_and_bans_peer(
     forged = FORGED[what](core)
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await peer.send(forged)
-        await wait_until(lambda: peer.closed is not None, "for the end")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
         assert peer.bye_reason == "forged"
     stored = [item.data for kind in ItemKind for item in anna.context.database.read(get_items, kind)]
     assert not {*forged.heads, *forged.statements, *forged.identities} & set(stored)
     async with connect_peer(core, anna, honest_responder(core), send_status=False) as peer:
-        await wait_until(lambda: peer.closed is not None, "to be turned away")
+        await wait_until(lambda: peer.closed is not None, "to be rejected")
         assert peer.bye_reason == "forged"
     assert anna.node._dialer is not None
     assert list(anna.node._dialer.get_banned_peers()) == [core.member_id]
@@ -198,7 +196,7 @@ async def test_forging_peer_stays_connected_without_bans(
         for forge in FORGED.values():
             await peer.send(forge(core))
         await assert_connection_alive(peer)
-    assert sum(anna.get_rejections().values()) == len(FORGED), "each is refused alone all the same"
+    assert sum(anna.get_rejections().values()) == len(FORGED), "each item is still rejected individually"
 
 
 async def test_items_an_honest_node_may_send_cause_no_ban(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
@@ -223,14 +221,14 @@ async def test_banned_peer_reconnects_after_ban_expires(cluster: LiveCluster) ->
     anna, bert = await cluster.create_coop("anna", "bert")
     (connection,) = anna.get_open_connections()
     anna.node.peer_bans.ban_peer(connection, "it sent a head with a forged signature")
-    await wait_until(lambda: not anna.get_open_connections() and not bert.get_open_connections(), "for the end")
+    await wait_until(lambda: not anna.get_open_connections() and not bert.get_open_connections(), "for the disconnect")
     await asyncio.sleep(0)
     assert list(anna.node.peer_bans.get_active_bans()) == [bert.context.member_id]
     advance_clock(anna, INITIAL_BAN_MS)
     advance_clock(bert, INITIAL_BAN_MS)  # skip its dial backoff
-    await wait_until(lambda: anna.get_open_connections() and bert.get_open_connections(), "for a link")
+    await wait_until(lambda: anna.get_open_connections() and bert.get_open_connections(), "for a connection")
     await bert.add_listing("flour", "after all")
-    await wait_until(lambda: anna.get_roots() == bert.get_roots(), "for equal states")
+    await wait_until(lambda: anna.get_roots() == bert.get_roots(), "for convergence")
 
 
 async def test_ban_duration_doubles_and_resets_after_a_day(node_and_peer: tuple[LiveNode, NodeContext]) -> None:
@@ -239,7 +237,7 @@ async def test_ban_duration_doubles_and_resets_after_a_day(node_and_peer: tuple[
     for _ in range(7):
         async with connect_peer(core, anna, honest_responder(core)) as peer:
             await peer.send(PushMessage([corrupt_signature(make_head(core))], [], []))
-            await wait_until(lambda: peer.closed is not None, "for the end")
+            await wait_until(lambda: peer.closed is not None, "for the disconnect")
         (ban,) = anna.node.peer_bans.get_active_bans().values()
         durations.append(ban.duration_ms // INITIAL_BAN_MS)
         advance_clock(anna, ban.duration_ms)
@@ -249,7 +247,7 @@ async def test_ban_duration_doubles_and_resets_after_a_day(node_and_peer: tuple[
     assert not anna.node.peer_bans.get_active_bans()
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await peer.send(PushMessage([corrupt_signature(make_head(core))], [], []))
-        await wait_until(lambda: peer.closed is not None, "for the end")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
     (ban,) = anna.node.peer_bans.get_active_bans().values()
     assert ban.duration_ms == INITIAL_BAN_MS
 
@@ -309,7 +307,7 @@ async def test_head_with_unknown_key_triggers_identity_request(
             await assert_connection_alive(peer)
             assert not anna.node.peer_bans.get_active_bans()
         else:
-            await wait_until(lambda: peer.closed is not None, "for the end")
+            await wait_until(lambda: peer.closed is not None, "for the disconnect")
             assert peer.bye_reason == "forged"
 
 
@@ -365,7 +363,7 @@ async def test_key_rotation_under_load_bans_no_honest_node(cluster: LiveCluster)
             == len({replica.get_frontier() for replica in nodes})
         )
 
-    await wait_until(has_converged, "for equal states")
+    await wait_until(has_converged, "for convergence")
     assert [live_node.node.peer_bans.get_active_bans() for live_node in nodes] == [{}, {}, {}]
     assert ["forged" in live_node.get_rejections() for live_node in nodes] == [False] * 3
     assert all(len(live_node.get_open_connections()) == 2 for live_node in nodes)
@@ -393,10 +391,10 @@ async def test_unanswered_identity_request_disconnects_without_ban(
 
     async with connect_peer(core, anna, reply) as peer:
         await peer.send(PushMessage([sign_head_with(rotate_keys(core), core, 1)], [], []))
-        await wait_until(lambda: requests, "for the question")
+        await wait_until(lambda: requests, "for the request")
         (connection,) = anna.get_open_connections()
         await connection._handle_events(connection.session.tick(anna.context.env.monotonic_ms() + 31_000))
-        await wait_until(lambda: peer.closed is not None, "for the end")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
         assert peer.bye_reason == "timed_out"
     assert not anna.node.peer_bans.get_active_bans()
 
@@ -410,7 +408,7 @@ async def test_rotation_looks_forged_without_identity_request(
     monkeypatch.setattr(misbehavior, "classify_bad_signature", lambda *row, told: original(*row, has_peer_log=True))
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await peer.send(PushMessage([sign_head_with(rotate_keys(core), core, 1)], [], []))
-        await wait_until(lambda: peer.closed is not None, "for the end")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
         assert peer.bye_reason == "forged"
 
 

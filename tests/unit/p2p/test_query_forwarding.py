@@ -58,7 +58,7 @@ async def wait_until_searchable(live_node: LiveNode, author: LiveNode) -> None:
     """Wait until `live_node` can search the catalog of `author`."""
     await wait_until(lambda: live_node.get_frontier() == author.get_frontier(), "for equal frontiers")
     if live_node.context.scope.replica == "full":
-        await wait_until(lambda: live_node.get_roots() == author.get_roots(), "for the states")
+        await wait_until(lambda: live_node.get_roots() == author.get_roots(), "for equal roots")
     for queried in (live_node, author):  # either may be queried
         last = await queried.node.read(lambda tables: tables.catalogs.get_last_change_seq())
         await wait_until(partial(_is_indexed, queried, last), "for the index")
@@ -92,8 +92,8 @@ async def test_light_node_forwards_search(tmp_path: Path) -> None:
         assert result["listings"][0]["stock"][0]["quantity"] == "7"
         assert result["passed_on"]["name"] in ("anna", "cleo")
         assert (result["passed_on"]["dropped"], result["passed_on"]["behind"]) == (0, 0)
-        assert "keeps no other member's catalogue" in result["note"]
-        assert "That nothing is missing cannot be proved." in result["note"]
+        assert "does not store other sellers' catalogs" in result["note"]
+        assert "the list may be incomplete." in result["note"]
         assert result["coverage"]["replica"] == "light"
         assert result["coverage"]["not_kept"] == 2
         # The full node gives the same results, without the forwarding fields.
@@ -156,10 +156,10 @@ async def test_light_node_proves_listing_presence_and_absence(tmp_path: Path) ->
         path = f"/api/v1/listings/{anna.context.member_id.hex()}/"
         status, result = await get(bert, path, sku=NAILS)
         assert (status, result["title"], result["price"]["minor"], result["proved"]) == (200, "Nails, 50 mm", 250, True)
-        assert result["passed_on"]["name"] == "anna", "the author is asked first"
+        assert result["passed_on"]["name"] == "anna", "the author is queried first"
         status, problem = await get(bert, path, sku="unheard-of")
         assert status == 404
-        assert "has proved it" in problem["detail"]
+        assert "confirmed through" in problem["detail"]
         status, body = await get(bert, "/api/v1/proved/listing", member=anna.context.member_id.hex(), sku=NAILS)
         assert status == 200
         for row in proved_records.decode_proved_records(body).rows:
@@ -175,20 +175,20 @@ async def test_shop_pages_name_the_source_of_forwarded_results(tmp_path: Path) -
     async with run_shops(tmp_path) as (cluster, anna, bert, _):
         _, page = await get(bert, "/", q="hammer")
         assert "Claw hammer" in page.decode()
-        assert "was checked here against what its seller has signed" in page.decode()
+        assert "verified against the seller" in page.decode()
         me = anna.context.member_id.hex()
         _, page = await get(bert, "/", q="", seller=me, price="4000-", sort="price")
         assert "Claw hammer" in page.decode()
         assert "Nails" not in page.decode()
         _, page = await get(bert, "/", q="nails", near="47,8")
-        assert "Nails, 50 mm" not in page.decode(), "where the buyer is, is told to nobody"
+        assert "Nails, 50 mm" not in page.decode(), "the buyer's location must not be forwarded"
         _, page = await get(bert, f"/listing/{anna.context.member_id.hex()}/H-1")
-        assert "This article comes from the node of anna" in page.decode()
+        assert "This product was provided by anna" in page.decode()
         await cluster.stop("anna")
         await cluster.stop("cleo")
         status, page = await get(bert, f"/listing/{anna.context.member_id.hex()}/H-1")
         assert status == 503
-        assert "No node that keeps it could be reached now" in page.decode()
+        assert "No other site that has it can be reached right now" in page.decode()
         status, page = await get(bert, "/", q="hammer")
         assert (status, "This is what is here" in page.decode()) == (200, True)
 
@@ -196,11 +196,11 @@ async def test_shop_pages_name_the_source_of_forwarded_results(tmp_path: Path) -
 async def test_scoped_node_forwards_only_out_of_scope_queries(tmp_path: Path) -> None:
     settings = {"replica": "scoped", "replica_members": ("anna",)}
     async with run_shops(tmp_path, **settings) as (_, anna, bert, cleo):
-        await wait_until(lambda: anna.context.member_id in bert.get_roots(), "for anna's catalogue")
+        await wait_until(lambda: anna.context.member_id in bert.get_roots(), "for anna's catalog")
         path = f"/api/v1/listings/{anna.context.member_id.hex()}/H-1"
         await wait_until(lambda: bert.context.database.read(_has_listing, anna), "for anna's listings")
         status, result = await get(bert, path)
-        assert (status, "proved" in result) == (200, False), "from its own store"
+        assert (status, "proved" in result) == (200, False), "served from the local database"
         status, result = await get(bert, f"/api/v1/listings/{cleo.context.member_id.hex()}/S-1")
         assert (status, result["proved"], result["passed_on"]["name"]) == (200, True, "cleo")
         _, result = await get(bert, "/api/v1/listings", q="nails")
@@ -221,11 +221,11 @@ async def test_search_is_forwarded_only_to_full_replicas(tmp_path: Path) -> None
         )
         await cluster.stop("anna")
         _, result = await get(bert, "/api/v1/listings", q="nails")
-        assert (result["total"], result["passed_on"]) == (0, None), "cleo is light too, and is not asked"
+        assert (result["total"], result["passed_on"]) == (0, None), "cleo is also light and is not queried"
         assert cleo.node.forwarder.counts == {}
         path = f"/api/v1/listings/{cleo.context.member_id.hex()}/S-1"
         _, result = await get(bert, path)
-        assert result["passed_on"]["name"] == "cleo", "but everybody keeps its own"
+        assert result["passed_on"]["name"] == "cleo", "every node stores its own catalog"
 
 
 # Byzantine upstream nodes
@@ -339,7 +339,7 @@ async def test_forged_response_is_dropped_and_next_node_queried(
                 assert bert.get_rejections()[reason] >= 1
                 assert bert.node.forwarder.counts["no_use"] == 1
             else:
-                assert result["price"]["minor"] == forged_price["minor"], "without the check the lie gets through"
+                assert result["price"]["minor"] == forged_price["minor"], "without verification the forgery is accepted"
 
 
 @pytest.mark.parametrize("checks", [True, False])
@@ -362,8 +362,10 @@ async def test_stale_response_is_not_treated_as_current(
                 assert (result["passed_on"]["name"], result["behind"]) == ("cleo", False)
                 await cluster.stop("cleo")
                 _, result = await get(bert, path)
-                assert (result["price"]["minor"], result["behind"]) == (4_248, True), "better than nothing, and said so"
-                assert "older than the seller's latest word" in result["note"]
+                assert (result["price"]["minor"], result["behind"]) == (4_248, True), (
+                    "a stale result is served as a fallback and flagged"
+                )
+                assert "may be out of date" in result["note"]
 
 
 @pytest.mark.parametrize("checks", [True, False])
@@ -380,10 +382,10 @@ async def test_search_omits_unverifiable_results(tmp_path: Path, monkeypatch: py
             prices = [entry["price"]["minor"] for entry in result["listings"]]
             if checks:
                 assert (prices, result["passed_on"]["dropped"]) == ([250], 1)
-                assert "1 could not be proved and is left out" in result["note"]
+                assert "1 could not be verified and had to be left out" in result["note"]
                 assert bert.get_rejections()["proof_mismatch"] == 1
             else:
-                assert prices == [250, 1], "without the check the lie gets through"
+                assert prices == [250, 1], "without verification the forgery is accepted"
 
 
 async def test_stock_and_listing_must_come_from_the_same_head(tmp_path: Path) -> None:
@@ -397,7 +399,7 @@ async def test_stock_and_listing_must_come_from_the_same_head(tmp_path: Path) ->
             _, result = await get(bert, "/api/v1/listings")
             assert ([entry["sku"] for entry in result["listings"]], result["passed_on"]["dropped"]) == ([NAILS], 1)
             status, _ = await get(bert, f"/api/v1/listings/{anna.context.member_id.hex()}/H-1")
-            assert status == 503, "an answer about nails is none about the hammer"
+            assert status == 503, "a response about nails does not answer a query for the hammer"
 
 
 async def _redirect(request: web.Request) -> web.StreamResponse:

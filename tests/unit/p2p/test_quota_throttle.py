@@ -163,12 +163,12 @@ async def test_over_quota_only_latest_head_is_relayed_each_second(harness: Throt
     bert, connection = harness.net["bert"], FakeConnection()
     for number in range(10):
         await harness.receive_heads(make_head(bert, number), connection=connection)
-    assert len(harness.relayed) == len(harness.fetched) == 10, "the burst"
+    assert len(harness.relayed) == len(harness.fetched) == 10, "the initial burst"
     for number in range(10, 500):
         await harness.receive_heads(make_head(bert, number), connection=connection)
     assert len(harness.relayed) == 10
-    assert harness.validated == 11, "those that wait cost no check of a signature"
-    assert len(harness.skipped) == 490, "and no other link is asked for them"
+    assert harness.validated == 11, "waiting heads cost no signature check"
+    assert len(harness.skipped) == 490, "skipped heads are not requested from other peers"
     await harness.advance()
     assert harness.relayed[10:] == [make_head(bert, 499)]
     assert [fetched.signed.to_bytes() for fetched in harness.fetched[10:]] == [make_head(bert, 499)]
@@ -176,10 +176,10 @@ async def test_over_quota_only_latest_head_is_relayed_each_second(harness: Throt
         await harness.receive_heads(make_head(bert, number), connection=connection)
     assert len(harness.relayed) == 11
     await harness.advance()
-    assert harness.relayed[11:] == [make_head(bert, 989)], "as long as it floods, one a second"
+    assert harness.relayed[11:] == [make_head(bert, 989)], "one per second during the flood"
     await harness.advance()
     await harness.receive_heads(make_head(bert, 1_000), connection=connection)
-    assert harness.relayed[12:] == [make_head(bert, 1_000)], "it has come to rest: it speaks freely again"
+    assert harness.relayed[12:] == [make_head(bert, 1_000)], "throttling ends with the flood"
     assert harness.throttle.get_backlog() == []
 
 
@@ -203,7 +203,7 @@ async def test_anti_entropy_heads_are_stored_despite_quota(harness: ThrottleHarn
     stored = harness.context.database.read(lambda tables: tables.gossip_items.list_by_kind(HEAD, bert.member_id))
     assert [item.data for item in stored] == [make_head(bert, 29)]
     lane = harness.throttle._authors[bert.member_id]
-    assert len(lane.delayed_heads) == 1, "memory by the number of streams"
+    assert len(lane.delayed_heads) == 1, "at most one head is held per stream"
     await harness.advance()
     assert harness.relayed[10:] == [make_head(bert, 29)]
 
@@ -213,14 +213,14 @@ async def test_throttling_does_not_delay_other_authors(harness: ThrottleHarness)
     for number in range(200):
         await harness.receive_heads(make_head(bert, number), connection=connection)
     await harness.receive_heads(make_head(cora, 1), make_head(bert, 300), make_head(cora, 2), connection=connection)
-    assert harness.relayed[10:] == [make_head(cora, 2)], "of two heads of a stream in one message the latest is judged"
+    assert harness.relayed[10:] == [make_head(cora, 2)], "only the latest head per stream in a message is validated"
 
 
 async def test_forged_heads_neither_use_quota_nor_displace_valid_head(harness: ThrottleHarness) -> None:
     bert, honest_connection, forging_connection = harness.net["bert"], FakeConnection(), FakeConnection()
     for number in range(100):
         await harness.receive_heads(corrupt_signature(make_head(bert, number)), connection=forging_connection)
-    assert bert.member_id not in harness.throttle._authors, "nothing of it was verified"
+    assert bert.member_id not in harness.throttle._authors, "no head of this author was verified"
     for number in range(11):
         await harness.receive_heads(make_head(bert, number), connection=honest_connection)
     assert len(harness.relayed) == 10
@@ -282,7 +282,7 @@ async def test_skipped_heads_are_charged_for_full_state_sync(
                 make_head(bert, 100 * second + number, record_bytes=2**30, **ops), connection=connection
             )
         await harness.advance()
-    assert len(harness.relayed) == 12, "10 at once, and twice a state of 1 GiB of the 2 GiB that it may hold"
+    assert len(harness.relayed) == 12, "a burst of 10, then two 1 GiB states within the 2 GiB quota"
     [waiting] = harness.throttle.get_backlog()
     assert waiting.wait_ms > 10 * MINUTE_MS
 
@@ -328,7 +328,7 @@ async def test_over_quota_statements_are_stored_and_relayed_in_order(harness: Th
     await harness.advance(1_000)
     assert harness.relayed == sent[:61]
     await harness.receive_statements(make_proposal(harness.net["cora"], 1))
-    assert len(harness.relayed) == 62, "others are not held up"
+    assert len(harness.relayed) == 62, "other authors are not delayed"
     for _ in range(39):
         await harness.advance(1_000)
     assert [payload for payload in harness.relayed if payload in sent] == sent, "none is lost"
@@ -359,7 +359,7 @@ async def test_statement_queue_is_bounded_and_all_are_stored(
     await harness.advance(MINUTE_MS)
     assert harness.relayed == [*sent[:60], *sent[-5:]]
     stored = harness.context.database.read(lambda tables: tables.gossip_items.list_by_kind(STATEMENT, bert.member_id))
-    assert {item.data for item in stored} >= set(sent), "anti-entropy brings the others the rest"
+    assert {item.data for item in stored} >= set(sent), "peers get the rest through anti-entropy"
     assert MAX_DELAYED_STATEMENTS > 1_000
 
 
@@ -417,9 +417,9 @@ async def test_flooding_connection_is_paced_not_closed(
         await harness.throttle.pace_connection(cast(PeerConnection, flooder), 5_000)
         assert slept == []
         await harness.throttle.pace_connection(cast(PeerConnection, flooder), 500)
-        assert slept == [1.0], "500 a second are allowed to three members"
+        assert slept == [1.0], "three members allow 500 items per second"
         await harness.throttle.pace_connection(cast(PeerConnection, flooder), 10**6)
-        assert slept == [1.0, 10.0], "a link that is not read for longer would be taken for dead"
+        assert slept == [1.0, 10.0], "a longer pause would make the connection look dead"
         await harness.throttle.pace_connection(cast(PeerConnection, other), 1)
         assert len(slept) == 2
 
@@ -472,7 +472,10 @@ def test_own_over_quota_edits_are_batched_into_one_head(net: InMemoryCoop, low_q
     assert len(bert.get_titles(anna)) == 10
     status, _ = anna.context.database.read(founding.show_status, anna.context)
     assert status["waiting"] == 30
-    assert status["why"] == "your co-op's rule allows 60 publications a minute; the rest follows in 1 s"
+    assert (
+        status["why"]
+        == "your co-op's quota allows 60 publications per minute; the remaining changes will be published in 1 s"
+    )
     net.clock.tick(1 / 60)
     net.run_checks("anna")
     assert len({item.data for item in net.sent}) == 11
@@ -489,7 +492,10 @@ def test_status_explains_edits_waiting_for_operation_quota(net: InMemoryCoop, mo
         net.publish_listings("anna", {f"sku-{batch}-{number}": "new" for number in range(600)})
     status, _ = net["anna"].context.database.read(founding.show_status, net["anna"].context)
     assert status["waiting"] == 600
-    assert status["why"] == "your co-op's rule allows 1,000 changed records a minute; the rest follows in 12 s"
+    assert (
+        status["why"]
+        == "your co-op's quota allows 1,000 changed records per minute; the remaining changes will be published in 12 s"
+    )
 
 
 def test_status_warns_about_own_oversized_catalog(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -500,8 +506,8 @@ def test_status_warns_about_own_oversized_catalog(net: InMemoryCoop, monkeypatch
     net.publish_listings("anna", {f"sku-{number}": "new" for number in range(1_001)})
     status, _ = net["anna"].context.database.read(founding.show_status, net["anna"].context)
     [note] = status["notes"]
-    assert note.startswith("Your catalogue has 1,002 records")
-    assert note.endswith("your co-op's rule allows: the other members do not fetch it.")
+    assert note.startswith("Your catalog has 1,002 records")
+    assert note.endswith("bytes, so other members will not replicate it.")
 
 
 # Real connections
@@ -534,7 +540,7 @@ async def test_flood_is_coalesced_to_latest_head(
     anna, bert, cora = await cluster.create_coop("anna", "bert", "cora")
     author = bert.context.member_id
     await wait_until(
-        lambda: len({live_node.get_frontier() for live_node in (anna, bert, cora)}) == 1, "for equal states"
+        lambda: len({live_node.get_frontier() for live_node in (anna, bert, cora)}) == 1, "for convergence"
     )
     await cluster.stop("bert")
     relayed = record_relayed_heads(anna, author, monkeypatch)
@@ -560,9 +566,9 @@ async def test_flood_is_coalesced_to_latest_head(
         await wait_until(lambda: peer.get_received(PongMessage), "for the end of the flood")
         last = editions[-1].root
         await wait_until(
-            lambda: cora.get_roots().get(author) == last == anna.get_roots().get(author), "for the latest word"
+            lambda: cora.get_roots().get(author) == last == anna.get_roots().get(author), "for the latest head"
         )
-        assert peer.closed is None, "slowed, not hung up on"
+        assert peer.closed is None, "the peer is throttled, not disconnected"
     if throttled:
         assert len(relayed) < 30
     else:
@@ -576,8 +582,8 @@ async def test_oversized_catalog_is_not_requested_and_is_reported(
 ) -> None:
     set_initial_policy(monkeypatch, {"quota_active_records": 1_000})
     anna, bert = await cluster.create_coop("anna", "bert")
-    await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for equal states")
-    await wait_until(lambda: anna.get_roots() == bert.get_roots(), "for catalogues")
+    await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for convergence")
+    await wait_until(lambda: anna.get_roots() == bert.get_roots(), "for the catalogs")
     author, before = bert.context.member_id, anna.get_roots()[bert.context.member_id]
     await cluster.stop("bert")
     core, lock = open_context(DataDirectory(cluster.path / "bert"), Environment(), None)
@@ -596,8 +602,8 @@ async def test_oversized_catalog_is_not_requested_and_is_reported(
     status = await get_peer_status(anna)
     [entry] = status["throttled"]
     assert entry["member"] == author.hex()
-    assert entry["text"].startswith("The catalogue of bert has 1,001 records and ")
-    assert entry["text"].endswith("it is not fetched, and the last one that was fetched is shown.")
+    assert entry["text"].startswith("The catalog of bert has 1,001 records and ")
+    assert entry["text"].endswith("It is no longer synced, and the last synced version is shown.")
     core.database.close()
     lock.release()
 
@@ -625,11 +631,8 @@ async def test_status_lists_throttled_and_banned_peers(cluster: LiveCluster, low
     status = await get_peer_status(anna)
     [slowed], [dropped] = status["throttled"], status["dropped"]
     assert (slowed["name"], slowed["what"]) == ("bert", "heads")
-    assert "more than your co-op's rule allows (60 publications a minute" in slowed["text"]
-    assert (
-        dropped["text"]
-        == "The node of cora is not linked to for another 60 min: it sent a head with a forged signature."
-    )
+    assert "exceeded the co-op's publishing limit (60 publications per minute" in slowed["text"]
+    assert dropped["text"] == "The node of cora is blocked for another 60 min: it sent a head with a forged signature."
     assert dropped["until_ms"] > anna.context.env.now_ms()
     assert peer_status.take_snapshot(anna.node).etag_suffix != initial_mark
 
@@ -644,5 +647,5 @@ async def test_running_node_eventually_publishes_all_throttled_edits(cluster: Li
             len(bert.context.database.read(lambda tables: list(tables.catalogs.iter_records(stream, "listing")))) == 40
         )
 
-    await wait_until(has_all_listings, "for all of it")
+    await wait_until(has_all_listings, "for all listings")
     assert anna.context.database.read(lambda tables: tables.pending_edits.count()) == 0

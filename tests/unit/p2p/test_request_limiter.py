@@ -158,7 +158,7 @@ async def test_retry_delay_grows_with_load_and_is_jittered() -> None:
     assert len(delays) == 3_001
     assert max(delays) <= MAX_RETRY_MS
     assert sum(delays[1500:1600]) > 4 * sum(delays[100:200])
-    assert len(set(delays[-500:])) > 300, "they come back at different times"
+    assert len(set(delays[-500:])) > 300, "retry delays should be jittered"
     await harness.cancel_all()
 
 
@@ -206,7 +206,7 @@ async def test_slow_receiver_does_not_hold_a_slot() -> None:
     assert harness.served[-1] == "slow"
 
 
-@pytest.mark.parametrize("when", ["waiting", "just let in"])
+@pytest.mark.parametrize("when", ["waiting", "just admitted"])
 async def test_cancelled_request_frees_its_slot(when: str) -> None:
     harness = LimiterHarness(concurrency=1)
     harness.submit(FakeConnection("anna"))
@@ -214,11 +214,11 @@ async def test_cancelled_request_frees_its_slot(when: str) -> None:
     (cancelled,) = harness.submit(FakeConnection("bert"))
     harness.submit(FakeConnection("cora"))
     await harness.settle()
-    if when == "just let in":
+    if when == "just admitted":
         harness.limiter._release_slot()  # as if anna's request finished just as bert's is canceled
     cancelled.cancel()
     await harness.settle()
-    if when == "just let in":
+    if when == "just admitted":
         assert harness.active == ["anna", "cora"]
     else:
         await harness.serve(2)

@@ -68,7 +68,7 @@ async def wait_for_convergence(*nodes: LiveNode) -> None:
             len({replica.get_frontier() for replica in nodes}) == 1
         )
 
-    await wait_until(has_converged, "for equal states")
+    await wait_until(has_converged, "for convergence")
 
 
 # Honest peers
@@ -79,13 +79,13 @@ async def test_nodes_converge_and_offline_node_catches_up(cluster: LiveCluster) 
     for live_node in (anna, bert, cora):
         await live_node.add_listing("flour", f"flour of {live_node.name}")
     await wait_until(
-        lambda: all(len(live_node.get_roots()) == 3 for live_node in (anna, bert, cora)), "for all catalogues"
+        lambda: all(len(live_node.get_roots()) == 3 for live_node in (anna, bert, cora)), "for all catalogs"
     )
     await wait_for_convergence(anna, bert, cora)
     await cluster.stop("cora")
     await anna.add_listing("rye", "new while cora is away")
     await cluster.start("cora")
-    await wait_until(lambda: cluster["cora"].phase is PublisherPhase.READY, "for answers")
+    await wait_until(lambda: cluster["cora"].phase is PublisherPhase.READY, "until ready")
     await wait_for_convergence(anna, bert, cluster["cora"])
     stream = anna.context.publisher.stream
     title = cluster["cora"].context.database.read(lambda tables: tables.catalogs.get(stream, "listing", b"rye"))
@@ -113,8 +113,12 @@ async def test_simultaneous_dials_leave_one_connection(cluster: LiveCluster) -> 
             for live_node in (anna, bert)
         )
 
-    await wait_until(lambda: sum(task.done() for task in calls) >= 3 and has_one_connection(), "for one link")
-    assert [live_node.phase for live_node in (anna, bert)] == [PublisherPhase.READY] * 2, "nobody was taken for a twin"
+    await wait_until(
+        lambda: sum(task.done() for task in calls) >= 3 and has_one_connection(), "for a single connection"
+    )
+    assert [live_node.phase for live_node in (anna, bert)] == [PublisherPhase.READY] * 2, (
+        "neither node should be taken for a duplicate"
+    )
     await anna.add_listing("flour", "after the collision")
     await wait_for_convergence(anna, bert)
     for task in calls:
@@ -124,7 +128,7 @@ async def test_simultaneous_dials_leave_one_connection(cluster: LiveCluster) -> 
 
 async def test_stopping_node_starts_no_catch_up_tasks(cluster: LiveCluster) -> None:
     anna, _ = await cluster.create_coop("anna", "bert")
-    await wait_until(anna.get_open_connections, "for a link")
+    await wait_until(anna.get_open_connections, "for a connection")
     connection = anna.get_open_connections()[0]
     await anna.node.disconnect_peers()
     before = asyncio.all_tasks()
@@ -161,7 +165,7 @@ async def assert_still_syncs(anna: LiveNode, core: NodeContext) -> None:
 
     async with connect_peer(core, anna, reply) as peer:
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
-        await wait_until(lambda: get_stored_root(anna, core) == peer_catalog.root, "for an honest catalogue")
+        await wait_until(lambda: get_stored_root(anna, core) == peer_catalog.root, "for the honest catalog")
 
 
 def get_stored_root(anna: LiveNode, core: NodeContext) -> bytes | None:
@@ -179,9 +183,9 @@ async def test_malformed_message_closes_session_and_is_counted(
     anna, core = node_and_peer
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await peer.send_bytes(garbage)
-        await wait_until(lambda: peer.closed is not None, "for the end")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
         assert peer.bye_reason == reason
-    await wait_until(lambda: anna.get_rejections().get(reason) == 1, "for the count")
+    await wait_until(lambda: anna.get_rejections().get(reason) == 1, "for the rejection count")
     await assert_still_syncs(anna, core)
 
 
@@ -189,8 +193,8 @@ async def test_text_frame_closes_session(node_and_peer: tuple[LiveNode, NodeCont
     anna, core = node_and_peer
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await peer.send_text("hello")
-        await wait_until(lambda: peer.closed is not None, "for the end")
-    await wait_until(lambda: anna.get_rejections().get("malformed") == 1, "for the count")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
+    await wait_until(lambda: anna.get_rejections().get("malformed") == 1, "for the rejection count")
     await assert_still_syncs(anna, core)
 
 
@@ -210,7 +214,7 @@ async def test_mismatched_chunk_closes_session_and_is_not_stored(node_and_peer: 
     before = get_stored_root(anna, core)
     async with connect_peer(core, anna, lie) as peer:
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
-        await wait_until(lambda: peer.closed is not None, "for the end")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
         assert peer.bye_reason == "chunk_mismatch"
     assert get_stored_root(anna, core) == before
     await assert_still_syncs(anna, core)
@@ -223,7 +227,7 @@ async def test_response_of_wrong_type_closes_session(node_and_peer: tuple[LiveNo
         return TrieResponse(message.request, None, b"", []) if isinstance(message, ChangesRequest) else None
 
     async with connect_peer(core, anna, lie) as peer:
-        await wait_until(lambda: peer.closed is not None, "for the end")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
         assert peer.bye_reason == "unasked"
     await assert_still_syncs(anna, core)
 
@@ -244,14 +248,14 @@ async def test_slow_peer_does_not_delay_others(cluster: LiveCluster) -> None:
 
     async with connect_peer(core, anna, delay_response) as peer:
         await peer.send(PushMessage([peer_catalog.sign_head(time.time_ns() // 1_000).signed.to_bytes()], [], []))
-        await wait_until(lambda: pending, "for a question")
+        await wait_until(lambda: pending, "for a request")
         await cora.add_listing("rye", "meanwhile")
         await wait_until(
             lambda: anna.get_roots().get(cora.context.member_id) == cora.get_roots()[cora.context.member_id], "for cora"
         )
         peer.responder = lambda message: peer_catalog.serve_nodes(message) if isinstance(message, TrieRequest) else None
         await peer.send(peer_catalog.serve_nodes(pending[0]))
-        await wait_until(lambda: get_stored_root(anna, core) == peer_catalog.root, "for the slow one")
+        await wait_until(lambda: get_stored_root(anna, core) == peer_catalog.root, "for the slow peer")
     core.database.close()
     lock.release()
 
@@ -261,9 +265,11 @@ async def test_requests_before_status_are_limited(node_and_peer: tuple[LiveNode,
     anna, core = node_and_peer
     async with connect_peer(core, anna, honest_responder(core), send_status=False) as peer:
         await peer.send(*(ChangesRequest(1 + index, bytes(8), 0, bytes(32)) for index in range(number)), PingMessage(1))
-        await wait_until(lambda: peer.closed is not None or peer.get_received(PongMessage), "for a word")
+        await wait_until(
+            lambda: peer.closed is not None or peer.get_received(PongMessage), "for a pong or the disconnect"
+        )
         if number > 8:
-            await wait_until(lambda: peer.closed is not None, "for the end")
+            await wait_until(lambda: peer.closed is not None, "for the disconnect")
             assert peer.bye_reason == "too_many"
         else:
             assert peer.bye_reason == ""
@@ -302,7 +308,7 @@ async def test_deltas_with_wrong_root_fall_back_to_trie_sync(
         await peer.send(PushMessage([old.signed.to_bytes()], [], []))
         await wait_until(lambda: get_stored_root(anna, core) == first.root, "for the first state")
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
-        await wait_until(lambda: waiting, "for the walk")
+        await wait_until(lambda: waiting, "for the trie sync")
         stream_state = anna.get_stream_state(core.publisher.stream)
         assert stream_state is not None
         assert stream_state.desync
@@ -398,7 +404,7 @@ async def test_forged_deltas_are_blamed_on_the_peer(node_and_peer: tuple[LiveNod
         await peer.send(PushMessage([old.signed.to_bytes()], [], []))
         await wait_until(lambda: get_stored_root(anna, core) == first.root, "for the first state")
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
-        await wait_until(lambda: peer.closed is not None, "for the end")
+        await wait_until(lambda: peer.closed is not None, "for the disconnect")
         assert peer.bye_reason == "ops_mismatch"
     stream_state = anna.get_stream_state(core.publisher.stream)
     assert stream_state is not None
@@ -423,11 +429,11 @@ async def test_node_is_ready_only_after_catching_up(
         return None
 
     async with connect_peer(core, anna, delay_response) as peer:
-        await wait_until(lambda: waiting, "for the question")
+        await wait_until(lambda: waiting, "for the request")
         await anna.node.run_action(lambda tables: (None, anna.context.process_pending(tables)))
         assert anna.phase is PublisherPhase.WAITING
         await peer.send(no_changes_response(waiting[0]))
-        await wait_until(lambda: anna.phase is PublisherPhase.READY, "for the phase")
+        await wait_until(lambda: anna.phase is PublisherPhase.READY, "until ready")
 
 
 async def test_restored_node_resumes_publishing_in_next_epoch(cluster: LiveCluster, tmp_path: Path) -> None:
@@ -437,7 +443,7 @@ async def test_restored_node_resumes_publishing_in_next_epoch(cluster: LiveClust
     await cluster.stop("bert")
     shutil.copytree(tmp_path / "bert", tmp_path / "backup")
     bert = await cluster.start("bert")
-    await wait_until(lambda: bert.phase is PublisherPhase.READY, "for answers")
+    await wait_until(lambda: bert.phase is PublisherPhase.READY, "until ready")
     await bert.add_listing("rye", "said after the backup")
     await wait_for_convergence(anna, bert)
     await cluster.stop("bert")
@@ -450,7 +456,7 @@ async def test_restored_node_resumes_publishing_in_next_epoch(cluster: LiveClust
         version = bert.get_version()
         return bert.phase is PublisherPhase.READY and version is not None and version.epoch == 1
 
-    await wait_until(has_recovered, "for the way back")
+    await wait_until(has_recovered, "for recovery")
     await wait_for_convergence(anna, bert)
     stream = bert.context.publisher.stream
     skus = anna.context.database.read(
@@ -491,7 +497,7 @@ async def test_unproven_duplicate_claim_does_not_halt_node(
         earlier = peer.session.handshake_proof
     anna = await cluster.restart("anna")
     async with connect_peer(core, anna, honest_responder(core)) as peer:
-        await wait_until(lambda: anna.phase is PublisherPhase.READY, "for answers")
+        await wait_until(lambda: anna.phase is PublisherPhase.READY, "until ready")
         await peer.send(
             DuplicateNodeMessage(b"invented"),
             DuplicateNodeMessage(b"invented", bytes(100)),
@@ -499,7 +505,8 @@ async def test_unproven_duplicate_claim_does_not_halt_node(
             PingMessage(1),
         )
         await wait_until(
-            lambda: any(isinstance(message, PongMessage) for message in peer.all_received), "for all of it to be taken"
+            lambda: any(isinstance(message, PongMessage) for message in peer.all_received),
+            "for all messages to be processed",
         )
         assert anna.phase is PublisherPhase.READY
 
@@ -516,11 +523,12 @@ async def test_replayed_duplicate_proof_does_not_undo_takeover(
     anna = await cluster.start("anna")
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await peer.send(claim)
-        await wait_until(lambda: anna.phase is PublisherPhase.HALTED, "for the twin to be believed")
+        await wait_until(lambda: anna.phase is PublisherPhase.HALTED, "for the node to halt")
         await anna.run_operation(founding.take_over_publishing)
         await peer.send(claim, PingMessage(1))
         await wait_until(
-            lambda: any(isinstance(message, PongMessage) for message in peer.all_received), "for all of it to be taken"
+            lambda: any(isinstance(message, PongMessage) for message in peer.all_received),
+            "for all messages to be processed",
         )
         assert anna.phase is PublisherPhase.READY
 
@@ -533,7 +541,7 @@ async def test_stale_pong_does_not_satisfy_liveness_probe(
     await wait_for_convergence(anna, bert)
     gossip = anna.node.gossiper
     connection = gossip.get_connections()[bert.context.member_id]
-    assert await gossip.duplicate_detector.is_alive(connection), "it answers the ping that is meant"
+    assert await gossip.duplicate_detector.is_alive(connection), "the peer answers the probe"
     monkeypatch.setattr("coopnode.p2p.duplicate_nodes.PROBE_TIMEOUT_S", 0.1)
     monkeypatch.setattr(connection, "send", lambda message: None)
     alive, _ = await asyncio.gather(
@@ -588,7 +596,7 @@ async def test_lost_cursors_recover_by_set_reconciliation(
     lock.release()
     exchanges = record_requests(monkeypatch)
     bert = await cluster.start("bert")
-    await wait_until(lambda: bert.phase is PublisherPhase.READY, "for answers")
+    await wait_until(lambda: bert.phase is PublisherPhase.READY, "until ready")
     await wait_for_convergence(anna, bert)
     requests = [request for request, _ in exchanges]
     assert not [entry for entry in requests if isinstance(entry, ChangesRequest) and entry.cursor == 0]
@@ -596,7 +604,7 @@ async def test_lost_cursors_recover_by_set_reconciliation(
     fetched = [entry for request in requests if isinstance(request, ItemsRequest) for entry in request.ids]
     assert 4 <= len(fetched) <= 10
     assert len(shared) > 100
-    assert len(set(fetched) & shared) <= 2, "a word of bert's own that it has just replaced, at most"
+    assert len(set(fetched) & shared) <= 2, "at most bert's own recently replaced items"
     nonce = anna.context.database.read(lambda tables: tables.meta.get("store_nonce"))
     cursor = bert.context.database.read(lambda tables: tables.peers.get_cursor(anna.context.member_id))
     assert cursor is not None
@@ -645,18 +653,19 @@ async def test_false_reconciliation_responses_are_harmless(
 
     async with connect_peer(core, anna, reply) as peer:
         if lie == "unasked":
-            await wait_until(lambda: peer.closed is not None, "for the end")
+            await wait_until(lambda: peer.closed is not None, "for the disconnect")
             assert peer.bye_reason == "unasked"
         elif lie == "endless":
             await wait_until(
-                lambda: [request for request in requests if isinstance(request, ChangesRequest)], "for the other way"
+                lambda: [request for request in requests if isinstance(request, ChangesRequest)],
+                "for the fallback to Since",
             )
             assert sum(isinstance(request, ReconcileRequest) for request in requests) == MAX_RECON_REQUESTS
         else:
             await wait_until(
-                lambda: [request for request in requests if isinstance(request, ReconcileRequest)], "for the question"
+                lambda: [request for request in requests if isinstance(request, ReconcileRequest)], "for the request"
             )
             await peer.send(PingMessage(1))
-            await wait_until(lambda: peer.get_received(PongMessage), "for an answer")
+            await wait_until(lambda: peer.get_received(PongMessage), "for a pong")
             assert peer.closed is None
     await assert_still_syncs(anna, core)

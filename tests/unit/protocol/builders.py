@@ -46,7 +46,7 @@ def raises_rejection(reason: RejectionReason) -> Iterator[None]:
     """Expect a ProtocolError with exactly this reason and a readable message."""
     with pytest.raises(ProtocolError) as exc_info:
         yield
-    assert exc_info.value.reason is reason, f"{exc_info.value.reason} instead of {reason}: {exc_info.value.detail}"
+    assert exc_info.value.reason is reason, f"expected {reason}, got {exc_info.value.reason}: {exc_info.value.detail}"
     assert str(exc_info.value) == f"{exc_info.value.detail} ({reason.value})"
 
 
@@ -574,7 +574,7 @@ def run_sync(sync: TrieSync, replica: MemoryCatalog, peer: PeerHandler) -> int:
     request_count = 0
     while not sync.is_done:
         requests = sync.next_requests()
-        assert requests, "the walk is not done and asks nothing"
+        assert requests, "the sync is incomplete but issues no requests"
         for request in requests:
             request_count += 1
             replica.apply(sync.receive(request, peer(request)))

@@ -78,7 +78,7 @@ CHUNK_SUMMARY = CATALOG.summary("listing", "3")
 def decode_and_verify_deltas(data: bytes) -> Any:
     decoded = chunks.decode_delta({"listing": data})
     if chunks.summarize_delta({"listing": data}) != DELTA_SUMMARY:
-        raise ProtocolError(RejectionReason.OPS_MISMATCH, "the operations are not those of the head")
+        raise ProtocolError(RejectionReason.OPS_MISMATCH, "the deltas do not match the head")
     return decoded
 
 
@@ -152,7 +152,7 @@ SIGNED = [
         "genesis bundle", SAMPLE_COOP.genesis.bundle, lambda data: blocks.verify_genesis(data, SAMPLE_COOP.coop_id)
     ),
     DecoderCase(
-        "official page",
+        "finalized block",
         blocks.encode_certificate(CERTIFICATE.blocks, CERTIFICATE.finals),
         decode_and_verify_certificate,
     ),
@@ -160,7 +160,7 @@ SIGNED = [
     DecoderCase("proof", PROOF, decode_and_verify_proof),
     DecoderCase("letter", make_message().signed.to_bytes(), decode_and_verify_message),
     DecoderCase(
-        "content of a letter",
+        "message content",
         messages_module.encode_plaintext(make_message(private=PRIVATE_PART), PRIVATE_PART),
         decode_and_verify_content,
     ),

@@ -153,7 +153,7 @@ def test_malformed_arguments_give_a_clear_error(
     name = "bert" if operation in ("order.buy", "pool.open") else "anna"
     valid = VALID_ARGUMENTS[operation] | ({"order": orders[1]} if "order" in VALID_ARGUMENTS[operation] else {})
     messages = [try_operation(order_env, name, operation, item) for item in mutate_arguments(valid)]
-    assert any("did not understand" in item for item in messages)
+    assert any("Invalid request" in item for item in messages)
     assert [item for item in messages if item and (len(item) > 700 or item[-1] not in ".!?")] == []
 
 

@@ -58,7 +58,7 @@ def test_different_size_is_only_a_substitute(shops: ShoppingScenario) -> None:
     match = shops.match("M8x50 bolts")
     assert match.acceptable_products == ()
     assert {product.missing_words for product in match.products} == {("m8x50",)}
-    assert shopping_labels.describe_reasons(match.products[0]) == ["Nothing in it says “m8x50”."]
+    assert shopping_labels.describe_reasons(match.products[0]) == ["The description does not mention “m8x50”."]
 
 
 def test_different_unit_is_only_a_substitute(shops: ShoppingScenario) -> None:
@@ -134,9 +134,9 @@ def test_requested_quantity_is_formatted(shops: ShoppingScenario, wanted: LineQu
 
 def test_reasons_mention_synonym_and_unstated_attribute(multilingual_shops: ShoppingScenario) -> None:
     (rolls, *_) = multilingual_shops.match_text("6 bread rolls").acceptable_products
-    assert shopping_labels.describe_reasons(rolls) == ["Another name for it: “Brötchen”."]
+    assert shopping_labels.describe_reasons(rolls) == ["Also known as “Brötchen”."]
     (tyre, *_) = multilingual_shops.match_text("organic bike tyre").acceptable_products
-    assert shopping_labels.describe_reasons(tyre) == ["It does not say whether it is “organic”."]
+    assert shopping_labels.describe_reasons(tyre) == ["The description does not say whether it is “organic”."]
 
 
 def test_sellers_are_matched_across_languages(multilingual_shops: ShoppingScenario) -> None:

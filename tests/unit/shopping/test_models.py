@@ -53,7 +53,7 @@ def test_link_for_thirty_lines_is_short() -> None:
     ],
 )
 def test_invalid_link_is_rejected(text: str) -> None:
-    with pytest.raises(InvalidInputError, match="damaged"):
+    with pytest.raises(InvalidInputError, match="link is invalid"):
         shopping_models.decode_list_link(text)
 
 
@@ -72,5 +72,5 @@ def test_preference_ignores_case_and_whitespace() -> None:
 
 def test_too_long_list_is_rejected() -> None:
     assert len(ShoppingList("milk\n" * 100).parse_lines()) == 100
-    with pytest.raises(InvalidInputError, match="at most 100 things, this one has more"):
+    with pytest.raises(InvalidInputError, match="at most 100 items"):
         ShoppingList("milk\n" * 101).parse_lines()

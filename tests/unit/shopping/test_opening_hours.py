@@ -43,7 +43,7 @@ def test_di_is_tuesday_in_german_and_sunday_in_french() -> None:
 
 @pytest.mark.parametrize("text", ["", "whenever", "8-18 Mo 99-100"])
 def test_invalid_hours_error_shows_example(text: str) -> None:
-    with pytest.raises(InvalidInputError, match="like this: Mo-Fr"):
+    with pytest.raises(InvalidInputError, match="in this form: Mo-Fr"):
         opening_hours.parse_opening_hours(text)
 
 
@@ -61,5 +61,5 @@ def test_local_time_depends_on_location() -> None:
 def test_local_datetime_is_parsed() -> None:
     assert opening_hours.parse_local_time("2027-03-12T09:30") == datetime(2027, 3, 12, 9, 30)  # noqa: DTZ001
     for text in ("", "tomorrow", "2027-13-01T00:00", "9999-12-31T23:00"):
-        with pytest.raises(InvalidInputError, match="like this: 2027"):
+        with pytest.raises(InvalidInputError, match="in this form: 2027"):
             opening_hours.parse_local_time(text)

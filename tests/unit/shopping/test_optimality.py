@@ -29,15 +29,15 @@ def assess(plan: PurchasePlan, problem: TripProblem = TRIP_PROBLEM, *, has_solve
 def test_proven_plan_is_reported_as_optimal() -> None:
     result = assess(replace(PLAN, is_optimal=True, bound_minor=2_000))
     assert (result.status, result.gap_minor) == (OptimalityStatus.OPTIMAL, None)
-    assert shopping_labels.describe_optimality(result, "") == "Proven: no plan is better."
+    assert shopping_labels.describe_optimality(result, "") == "This is the best possible plan."
     cheapest = assess(replace(PLAN, mode=PlanningMode.CHEAPEST, is_optimal=True))
-    assert shopping_labels.describe_optimality(cheapest, "") == "Proven: no plan is cheaper."
+    assert shopping_labels.describe_optimality(cheapest, "") == "This is the cheapest possible plan."
 
 
 def test_lower_bound_gives_maximum_saving() -> None:
     result = assess(PLAN)
     assert (result.status, result.gap_minor, result.gap_bp) == (OptimalityStatus.BOUNDED, 20, 100)
-    assert "could save 0.20 EUR at most (1.0 %)" in shopping_labels.describe_optimality(result, "0.20 EUR")
+    assert "could save at most 0.20 EUR (1.0 %)" in shopping_labels.describe_optimality(result, "0.20 EUR")
 
 
 def test_missing_item_penalty_is_excluded_from_gap() -> None:
@@ -55,18 +55,18 @@ def test_missing_item_penalty_is_excluded_from_gap() -> None:
 )
 def test_no_gap_is_reported_without_usable_bound(plan: PurchasePlan) -> None:
     assert assess(plan).status is OptimalityStatus.UNKNOWN
-    assert "too short to prove" in shopping_labels.describe_optimality(assess(plan), "")
+    assert "not enough time to rule one out" in shopping_labels.describe_optimality(assess(plan), "")
 
 
 def test_missing_solver_is_reported() -> None:
     result = assess(replace(PLAN, bound_minor=None, engine="search"), has_solver=False)
     assert result.status is OptimalityStatus.NO_SOLVER
-    assert "has none" in shopping_labels.describe_optimality(result, "")
+    assert "cannot check whether one exists" in shopping_labels.describe_optimality(result, "")
 
 
 def test_shop_preselection_is_disclosed() -> None:
     problem = replace(TRIP_PROBLEM, is_pruned=True)
-    assert "those were compared" in shopping_labels.describe_optimality(
+    assert "Only the shops with" in shopping_labels.describe_optimality(
         assess(replace(PLAN, is_optimal=True), problem), ""
     )
-    assert "those were compared" not in shopping_labels.describe_optimality(assess(PLAN), "")
+    assert "Only the shops with" not in shopping_labels.describe_optimality(assess(PLAN), "")

@@ -73,17 +73,17 @@ def test_trip_lists_stops_purchases_and_missing_items(
     assert [(item.match.line.raw, item.reason) for item in trip.unfulfilled] == [
         ("printer toner", ShortfallReason.NO_OFFER)
     ]
-    assert sum(visit.distance_m for visit in trip.visits) < trip.distance_m, "and home again"
+    assert sum(visit.distance_m for visit in trip.visits) < trip.distance_m, "the total includes the return leg"
 
 
 def test_shops_are_visited_during_opening_hours(
     matches: list[LineMatch], get_seller: Callable[..., TripSeller]
 ) -> None:
     trip = plan_trip(build_problem(matches, get_seller))
-    assert trip.departure == datetime(2027, 3, 15, 8, 0), "it is Friday evening: on Monday they open"  # noqa: DTZ001
+    assert trip.departure == datetime(2027, 3, 15, 8, 0), "planned on Friday evening; the shops reopen on Monday"  # noqa: DTZ001
     assert all(8 <= visit.arrival.hour < 18 for visit in trip.visits)
     early = plan_trip(build_problem(matches, get_seller, departure=datetime(2027, 3, 15, 7, 50)))  # noqa: DTZ001
-    assert early.visits[0].arrival.hour == 8, "who comes too early waits"
+    assert early.visits[0].arrival.hour == 8, "an early arrival waits for opening time"
 
 
 def test_trip_starts_when_all_items_are_available(
@@ -100,7 +100,7 @@ def test_trip_starts_when_all_items_are_available(
     trip = plan_trip(problem)
     assert {visit.seller.name for visit in trip.visits} >= {"The Mill", "Bolts and More"}
     late = problem_builder.build_trip_problem(matches, find, TripOptions(HOME), datetime(2027, 3, 16, 12, 45))  # noqa: DTZ001
-    assert late.departure == datetime(2027, 3, 17, 8, 0), "it closes in a quarter of an hour"  # noqa: DTZ001
+    assert late.departure == datetime(2027, 3, 17, 8, 0), "the mill closes in 15 minutes"  # noqa: DTZ001
 
 
 def test_shipped_items_need_no_visit(matches: list[LineMatch], get_seller: Callable[..., TripSeller]) -> None:
@@ -111,11 +111,11 @@ def test_shipped_items_need_no_visit(matches: list[LineMatch], get_seller: Calla
     assert {parcel.shipping_terms for parcel in trip.deliveries} == {PARCEL}
     near = ShippingTerms(b"x", "bike", 100, "EUR", within_m=500)
     assert not any(build_problem(matches, lambda member: get_seller(member, ways=(near,))).shipping_terms), (
-        "too far away"
+        "outside the delivery area"
     )
     other = ShippingTerms(b"x", "parcel", 100, "CHF")
     assert not any(build_problem(matches, lambda member: get_seller(member, ways=(other,))).shipping_terms), (
-        "nobody adds francs to euros"
+        "the fee is in another currency"
     )
 
 
@@ -146,7 +146,7 @@ def test_single_seller_cannot_inflate_item_value(
 
     assert problem_for(inflated).problem.demands == problem_for(normal).problem.demands
     assert (problem_for(normal).departure, problem_for(inflated).departure) == (FRIDAY, datetime(2027, 3, 15, 8, 0)), (
-        "not when it alone is open"
+        "the trip is not planned around the overpriced shop's hours"
     )
 
 

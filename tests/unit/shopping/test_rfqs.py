@@ -48,5 +48,5 @@ def test_invalid_rfq_record_is_ignored(tmp_path: Path) -> None:
     )
     assert visible_rfqs(anna.core) == [("Anna", "From tomorrow")]
     (rfq,) = anna.core.database.read(lambda tx: rfqs.list_rfqs(tx, anna.core, CatalogReader(tx, anna.core)))
-    assert rfq.updated_at_ms <= anna.core.env.now_ms(), "nobody has said anything later than now"
+    assert rfq.updated_at_ms <= anna.core.env.now_ms(), "future timestamps are clamped to now"
     coop.close()

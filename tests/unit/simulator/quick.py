@@ -33,7 +33,7 @@ SHORT_SCENARIOS: tuple[tuple[str, dict[str, object]], ...] = (
     ("single", {"nodes": 8, "items": 10, "warm": 10}),
     ("partition", {"nodes": 30, "items": 10, "warm": 20, "minutes": 2.0}),
 )
-NODE_MODULES = frozenset({"node.py", "talk.py", "writer.py", "caller.py"})
+NODE_MODULES = frozenset({"node.py", "sync.py", "ingest.py", "dialer.py"})
 """An exception with a frame in one of these modules was raised inside a simulated node."""
 
 
@@ -76,8 +76,8 @@ def _finding_from_error(name: str, error: Exception) -> SimulationFinding:
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the scenarios, print the findings and return 1 if there are any."""
-    parser = argparse.ArgumentParser(description="Play the short scenarios.")
-    parser.add_argument("first", nargs="*", help="scenarios to play before the others")
+    parser = argparse.ArgumentParser(description="Run the short scenarios.")
+    parser.add_argument("first", nargs="*", help="scenarios to run first")
     parser.add_argument("--seed", type=int)
     parser.add_argument("--json", action="store_true")
     args = parser.parse_args(argv)

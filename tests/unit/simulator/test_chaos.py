@@ -48,7 +48,7 @@ def test_fault_rates_are_seeded_and_bounded() -> None:
     assert profiles[3] == draw_fault_profile(make_parameters(3, nodes=20))
     assert 0.28 < max(profile.loss for profile in profiles) <= 0.3
     assert 0.45 < max(profile.replay for profile in profiles) <= MAX_DUPLICATE_RATE
-    assert {profile.liars for profile in profiles} == set(range(7)), "up to a third of twenty"
+    assert {profile.liars for profile in profiles} == set(range(7)), "up to a third of 20 nodes"
 
 
 def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -58,7 +58,7 @@ def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.Mo
     monkeypatch.setattr(
         SimulatedConnection, "probe_nonce", property(lambda self: AnyNumber(), lambda self, number: None)
     )
-    assert get_violations(parameters) == ["1 nodes were told that they have a twin, and none has."]
+    assert get_violations(parameters) == ["1 nodes were falsely reported as duplicates."]
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.Mo
         (SimulatedSync, "catch_up", lambda self, link: None),
         (SimulatedNode, "was_ahead", lambda self: False),
     ],
-    ids=["nobody hears others out", "a clock that had run ahead is forgotten"],
+    ids=["catch-up disabled", "fast clock recovery disabled"],
 )
 def test_nodes_diverge_without_recovery_rule(
     monkeypatch: pytest.MonkeyPatch, owner: type, name: str, replacement: Callable[..., Any]

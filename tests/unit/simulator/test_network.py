@@ -105,7 +105,7 @@ def test_heavy_loss_breaks_connection_on_both_sides() -> None:
     net.scheduler.run_until(net.scheduler.now_us + 60 * SECOND)
     assert net.traffic.broken >= 1
     assert (first.disconnects, second.disconnects) == (1, 1)
-    assert second.payloads == make_payloads(len(second.payloads)), "what came before came in order"
+    assert second.payloads == make_payloads(len(second.payloads)), "messages before the break arrived in order"
 
 
 def test_bandwidth_limit_delays_and_signals_writable() -> None:
@@ -115,7 +115,7 @@ def test_bandwidth_limit_delays_and_signals_writable() -> None:
     net.send(endpoint, [bytes(125_000)])
     assert net.is_full(endpoint)
     net.scheduler.run_until(began_us + SECOND)
-    assert not second.payloads, "a megabit takes a second"
+    assert not second.payloads, "one megabit takes one second"
     net.scheduler.run_until(began_us + 2 * SECOND)
     assert len(second.payloads) == 1
     assert first.writable_events == 1
@@ -195,7 +195,7 @@ def test_dial_fails_for_unreachable_partitioned_or_down_host() -> None:
         net.dial(first, 1, lambda number: failed.append((number, net.scheduler.now_us)))  # noqa: B023 - (called within this iteration)
         net.scheduler.run_until(20 * SECOND)
         assert [number for number, _ in failed] == [1], trouble
-        assert (failed[0][1] < SECOND) == (trouble == "refused"), "only a machine that is there can say no"
+        assert (failed[0][1] < SECOND) == (trouble == "refused"), "only a reachable host refuses quickly"
         assert not first.endpoints
         assert net.dials_to_unreachable == int(trouble == "hidden")
 
@@ -220,7 +220,7 @@ def test_one_way_partition_blocks_one_direction() -> None:
     net.dial(second, first.number, failed.append)
     net.scheduler.run_until(net.scheduler.now_us + 20 * SECOND)
     assert (first.payloads, second.payloads) == ([b"heard"], [])
-    assert failed == [first.number], "a call needs both directions"
+    assert failed == [first.number], "dialing needs both directions"
     net.heal()
     net.scheduler.run_until(net.scheduler.now_us + 20 * SECOND)
     assert second.payloads == [b"held"]

@@ -43,8 +43,8 @@ def test_report_includes_bandwidth_cost(cost_run: tuple[dict[str, Any], Simulate
     assert table["nodes"] == "20"
     assert table["missed"] == "0"
     first, last = build_summary(result)
-    assert first.startswith("What it costs: with 1,000 members and 24 new heads a day")
-    assert last == "Everything that must hold does."
+    assert first.startswith("Bandwidth cost: with 1,000 members publishing 24 heads a day")
+    assert last == "All invariants hold."
 
 
 def test_chart_is_svg_with_one_line_per_series(cost_run: tuple[dict[str, Any], SimulatedCluster]) -> None:
@@ -55,7 +55,7 @@ def test_chart_is_svg_with_one_line_per_series(cost_run: tuple[dict[str, Any], S
     assert title.text == "cost: 20 nodes, seed 7"
     lines = chart.findall(SVG + "polyline")
     names = {text.text for text in chart.findall(SVG + "text")}
-    assert {"all words", "the slowest", "put", "control", "anti-entropy", "ping", "session"} <= names
+    assert {"all items", "slowest item", "put", "control", "anti-entropy", "ping", "session"} <= names
     assert len(lines) == 7
     for line in lines:
         points = [tuple(map(float, pair.split(","))) for pair in line.attrib["points"].split()]
@@ -67,20 +67,20 @@ VIOLATIONS: list[tuple[str, object, str]] = [
     ("health.frontiers", 2, "2 different sets"),
     ("health.forged_accepted", 3, "3 forged items"),
     ("health.older_accepted", 1, "older head"),
-    ("health.own_untold", 1, "not told to all links"),
-    ("health.twins", 1, "have a twin"),
+    ("health.own_untold", 1, "not pushed to all peers"),
+    ("health.twins", 1, "falsely reported as duplicates"),
     ("health.faults", {"unasked": 2}, "2 for unasked"),
     ("health.longest_queue", 20_001, "A queue grew"),
-    ("health.most_parked", 2_001, "parked 2001"),
-    ("links.most", 60, "has 60 links"),
-    ("links.fewest", 0, "only 0 links"),
-    ("broadcast.missed", 4, "missed a word"),
+    ("health.most_parked", 2_001, "deferred 2001"),
+    ("links.most", 60, "has 60 connections"),
+    ("links.fewest", 0, "only 0 connections"),
+    ("broadcast.missed", 4, "deliveries are missing"),
     ("broadcast.last_hop", 200, "200 hops"),
-    ("scenario_figures.evidence_missing", 1, "proof that a member has said two things"),
-    ("scenario_figures.all_delivered_while_they_lied", False, "while the liars lied"),
-    ("scenario_figures.calls_to_hidden", 1, "cannot be called"),
-    ("scenario_figures.recovered_ms", 15_001, "current after 15001 ms"),
-    ("scenario_figures.equal_after_s", None, "equal after None s"),
+    ("scenario_figures.evidence_missing", 1, "Evidence of equivocation is missing"),
+    ("scenario_figures.all_delivered_while_they_lied", False, "while the Byzantine nodes were active"),
+    ("scenario_figures.calls_to_hidden", 1, "Unreachable nodes were dialed"),
+    ("scenario_figures.recovered_ms", 15_001, "recovered after 15001 ms"),
+    ("scenario_figures.equal_after_s", None, "Convergence took None s"),
 ]
 
 
@@ -109,25 +109,25 @@ def test_command_prints_json_and_writes_chart(tmp_path: Path) -> None:
     assert (result["scenario"], result["nodes"], result["verdict"]) == ("many", 20, [])
     assert result["machine"]["peak_memory_mb"] > 10
     assert ElementTree.parse(chart).getroot().tag == SVG + "svg"
-    assert not member.home.exists(), "it needs no node"
+    assert not member.home.exists(), "the simulator needs no data directory"
 
 
 def test_command_exits_with_one_on_violation(tmp_path: Path) -> None:
     member = NodeCli(tmp_path)
     good = member.invoke("simulate", "--scenario", "random", *SMALL_RUN_ARGS)
     assert good.exit_code == 0
-    assert "Everything that must hold does." in good.output
+    assert "All invariants hold." in good.output
     wrong = member.invoke("simulate", "--scenario", "crash", "--nodes", "60", "--items", "10", "--no-lazy")
     assert wrong.exit_code == 1
-    assert "Not as it must be: " in wrong.stderr
+    assert "Check failed: " in wrong.stderr
 
 
 @pytest.mark.parametrize(
     ("args", "message"),
     [
-        (("--scenario", "weather"), "There is no scenario 'weather'. There are: single, many,"),
-        (("--nodes", "1"), "must be from 2 to"),
-        (("--loss", "2"), "must be from 0 to 0.5"),
+        (("--scenario", "weather"), "Unknown scenario 'weather'. Choose from: single, many,"),
+        (("--nodes", "1"), "must be between 2 and"),
+        (("--loss", "2"), "must be between 0 and 0.5"),
         (("--nodes", "some"), "is not a valid integer"),
     ],
 )

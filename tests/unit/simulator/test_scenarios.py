@@ -125,7 +125,7 @@ def test_survivors_recover_quickly_after_crash(share: float) -> None:
 
 def test_healed_partition_exchanges_missing_items() -> None:
     metrics = run_and_check("partition", **SMALL_OVERRIDES["partition"])["scenario_figures"]
-    assert metrics["words_that_one_side_had_alone"] == 10, "nothing got through the cut"
+    assert metrics["words_that_one_side_had_alone"] == 10, "nothing crossed the partition"
     assert metrics["lacked_bytes_all_nodes"] == 15 * metrics["lacked_bytes_once"]
     assert metrics["crossed_bytes"] >= metrics["lacked_bytes_once"]
     assert 0 < metrics["equal_after_s"] <= 180
@@ -139,7 +139,7 @@ def test_nodes_behind_nat_send_and_receive() -> None:
     assert metrics["calls_to_hidden"] == 0
     for node in cluster.nodes:
         if not cluster.network.reachable[node.number]:
-            assert all(connection.is_outbound for connection in node.connections), "nobody has called it"
+            assert all(connection.is_outbound for connection in node.connections), "it has no inbound connections"
 
 
 def test_anti_entropy_converges_without_broadcast() -> None:
@@ -182,7 +182,7 @@ def test_unenforced_rule_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     """Control for the `rude` scenario."""
     monkeypatch.setattr(head, "check_not_future", lambda head, now_ms: None)
     violations = runner.run_simulation(runner.get_default_parameters("rude"), Environment().monotonic_ms)[0]["verdict"]
-    assert violations == ["A head of the future must be kept back. (8.5)"]
+    assert violations == ["A future-dated head must be deferred."]
 
 
 def test_every_rule_is_exercised_for_any_seed() -> None:
@@ -221,13 +221,13 @@ def test_byzantine_nodes_cannot_forge_or_suppress_items(kind: str) -> None:
 @pytest.mark.parametrize(
     ("scenario", "overrides", "message"),
     [
-        ("random", {"nodes": 1}, "'nodes' must be from 2 to"),
-        ("random", {"loss": 0.9}, "'loss' must be from 0 to 0.5"),
+        ("random", {"nodes": 1}, "'nodes' must be between 2 and"),
+        ("random", {"loss": 0.9}, "'loss' must be between 0 and 0.5"),
         ("random", {"latency_ms": -1.0}, "'latency ms' must be"),
-        ("liars", {"kinds": "forge,gossip"}, "no liars of kind 'gossip'"),
-        ("reconnect", {"nodes": 10, "held": 20}, "there must be 22 nodes"),
-        ("rude", {"nodes": 20}, "a full mesh of 12 nodes"),
-        ("nonsense", {}, "no scenario 'nonsense'"),
+        ("liars", {"kinds": "forge,gossip"}, "Unknown Byzantine node kind 'gossip'"),
+        ("reconnect", {"nodes": 10, "held": 20}, "requires 22 nodes"),
+        ("rude", {"nodes": 20}, "a full mesh of exactly 12 nodes"),
+        ("nonsense", {}, "Unknown scenario 'nonsense'"),
     ],
 )
 def test_invalid_parameters_give_clear_error(scenario: str, overrides: dict[str, object], message: str) -> None:

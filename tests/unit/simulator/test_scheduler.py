@@ -52,5 +52,5 @@ def test_livelock_is_detected() -> None:
     scheduler.call_at(5, reschedule, 1)
     scheduler.run_until(3 * LIVELOCK_EVENTS)
     scheduler.call_later(0, reschedule, 0)
-    with pytest.raises(LivelockError, match="Time stands still at"):
+    with pytest.raises(LivelockError, match="Livelock at"):
         scheduler.run_until(SECOND)

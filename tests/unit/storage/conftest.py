@@ -7,13 +7,25 @@ import pytest
 from coopnode.storage import Database, database
 from tests.support import postgres
 
-SQLITE_ONLY = {"test_database.py", "test_lean.py", "test_versions.py", "test_what_is_due_is_found_by_an_index"}
+SQLITE_ONLY = {
+    "test_database.py",
+    "test_sqlite_utils.py",
+    "test_versions.py",
+    "test_due_notifications_query_uses_index",
+}
 """Files and tests that check SQLite-specific behavior."""
-SLOW_ON_POSTGRES = {"test_equal_sets_have_equal_frontiers_in_any_order", "test_small_collections_too"}
+SLOW_ON_POSTGRES = {"test_frontier_is_independent_of_arrival_order", "test_small_collections_match_dict_model"}
 """Tests that create 100 databases, which takes a minute on PostgreSQL and adds no coverage there."""
 SELF_MANAGED_ENGINES = {
-    *("test_hub.py", "test_hub_upgrades.py", "test_moving.py", "test_both.py", "test_address.py", "test_reaching.py"),
-    "test_spread.py",
+    *(
+        "test_failures.py",
+        "test_upgrades.py",
+        "test_transfer.py",
+        "test_engine_parity.py",
+        "test_dsn.py",
+        "test_connect.py",
+    ),
+    "test_sharding.py",
 }
 
 

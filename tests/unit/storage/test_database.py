@@ -42,7 +42,7 @@ def test_relaxed_write_skips_fsync(tmp_path: Path) -> None:
     with pytest.raises(ValueError):
         db.write_unsynced(write_then_fail)
     assert db.read(lambda tables: tables.meta.get_int("number")) == 7
-    assert db.write(is_synchronous), "whatever is written after it waits again"
+    assert db.write(is_synchronous), "later writes are synchronous again"
     db.close()
 
 
@@ -97,8 +97,7 @@ def test_newer_database_is_rejected_and_unchanged(tmp_path: Path) -> None:
     with pytest.raises(StorageError) as caught:
         open_database(database_path(tmp_path))
     assert str(caught.value) == (
-        "This data folder was written by a newer version of coopnode. "
-        "Install that version, as docs/upgrading.md says; nothing was changed."
+        "This data directory was written by a newer version of coopnode. Install that version. Nothing was changed."
     )
     connection = sqlite3.connect(database_path(tmp_path))
     assert connection.execute("SELECT value FROM meta WHERE name = 'kept'").fetchone() == (b"yes",)
@@ -107,7 +106,7 @@ def test_newer_database_is_rejected_and_unchanged(tmp_path: Path) -> None:
 
 def test_non_database_file_is_reported_as_corrupt(tmp_path: Path) -> None:
     database_path(tmp_path).write_bytes(b"this was never a database, but it is long enough to be read as one" * 100)
-    with pytest.raises(StorageError, match=r"is damaged\. Stop the node and run `coopnode doctor --repair`"):
+    with pytest.raises(StorageError, match=r"is corrupt\. Stop the node and run `coopnode doctor --repair`"):
         open_database(database_path(tmp_path))
 
 
@@ -119,7 +118,7 @@ def test_corruption_found_on_read_is_reported(tmp_path: Path) -> None:
     data = bytearray(database_path(tmp_path).read_bytes())
     data[4096:] = b"\xff" * (len(data) - 4096)
     database_path(tmp_path).write_bytes(bytes(data))
-    with pytest.raises(StorageError, match="is damaged"):
+    with pytest.raises(StorageError, match="is corrupt"):
         _read_all(open_database(database_path(tmp_path)))
 
 
@@ -131,18 +130,18 @@ def _read_all(db: Database) -> None:
 
 
 def test_missing_directory_is_reported(tmp_path: Path) -> None:
-    with pytest.raises(StorageError, match=r"cannot be written\. Check the rights"):
+    with pytest.raises(StorageError, match=r"Cannot write to .*\. Check the permissions"):
         open_database(tmp_path / "nobody" / "node.db")
 
 
 @pytest.mark.parametrize(
     ("message", "sentence"),
     [
-        ("database or disk is full", "The disk is full: free some space"),
+        ("database or disk is full", "The disk is full. Free up space"),
         ("database is locked", "is in use by another program"),
-        ("attempt to write a readonly database", "cannot be written"),
-        ("database disk image is malformed", "is damaged"),
-        ("something else", "failed: something else"),
+        ("attempt to write a readonly database", "Cannot write to"),
+        ("database disk image is malformed", "is corrupt"),
+        ("something else", "Database error in .*: something else"),
     ],
 )
 def test_sqlite_errors_are_translated(tmp_path: Path, message: str, sentence: str) -> None:

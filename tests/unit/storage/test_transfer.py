@@ -60,7 +60,7 @@ def test_round_trip_preserves_all_rows(tmp_path: Path, source: Database) -> None
     for db in (target, back):
         before = db.read(lambda tx: tx.messages.get_last_seq())
         new_id = db.write(lambda tx: tx.messages.add(b"thread", b"author", 9, b"new", b"", None, 9))
-        assert new_id > before, "new rows are numbered behind the old"
+        assert new_id > before, "new row IDs follow the existing ones"
     back.close()
     source.close()
 
@@ -103,7 +103,7 @@ def test_transfer_restarts_if_source_changed(tmp_path: Path, source: Database) -
 def test_non_empty_target_requires_replace(tmp_path: Path, source: Database) -> None:
     target = postgres.get_server().open_database(tmp_path / "hub")
     target.write(lambda tx: tx.meta.set("name", b"another's"))
-    with pytest.raises(StorageError, match=r"There is a node in that store already.*--replace"):
+    with pytest.raises(StorageError, match=r"The target database already contains a node.*--replace"):
         transfer_database(source, target, lambda *_: None)
     assert target.read(lambda tx: tx.meta.get("name")) == b"another's"
     clear_database(target)

@@ -97,8 +97,8 @@ def test_newer_database_error_names_required_version(tmp_path: Path) -> None:
     with pytest.raises(StorageError) as caught:
         open_database(path)
     assert str(caught.value) == (
-        f"This data folder was written by a newer version of coopnode (it needs 7.2.0, this is {__version__}). "
-        "Install that version, as docs/upgrading.md says; nothing was changed."
+        "This data directory was written by a newer version of coopnode (it requires 7.2.0, but this is "
+        f"{__version__}). Install that version. Nothing was changed."
     )
 
 
@@ -116,7 +116,7 @@ def test_full_disk_leaves_old_database_intact(tmp_path: Path, monkeypatch: pytes
         patch.setattr(database, "_connect", connect_without_space)
         with pytest.raises(StorageError) as caught:
             open_database(path)
-    assert str(caught.value) == f"The disk is full: free some space for {tmp_path} and try again. Nothing was lost."
+    assert str(caught.value) == f"The disk is full. Free up space in {tmp_path} and try again. No data was lost."
     assert read_applied_migrations(path) == before
     open_database(path).close()
     assert FIRST_PENDING_MIGRATION in read_applied_migrations(path)

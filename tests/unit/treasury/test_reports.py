@@ -103,7 +103,7 @@ def test_quoted_fee_applies_despite_later_fee_change(post: FakeTransport) -> Non
     order = post.execute("cara", order_operations.buy_from_member, **arguments)["thread"]
     set_policy(net, "fee_bp", 500, net.clock.now_us // 1_000)
     assert net.run_operation("anna", order_operations.show_order, order=order)["coop_fee"]["text"] == "0.60 EUR"
-    assert net.run_operation("cara", order_operations.show_order, order=order)["coop_fee"] is None, "buyers owe none"
+    assert net.run_operation("cara", order_operations.show_order, order=order)["coop_fee"] is None, "buyers pay no fee"
     post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
     post.execute("cara", order_operations.submit_order_event, order=order, side="buyer", step="receive")
     publish_all_accounts(post)
@@ -128,7 +128,7 @@ def test_unreported_sale_is_detected(post: FakeTransport) -> None:
     publish_all_accounts(post)
     report = post.net.run_operation("cara", treasury_operations.show_treasury)
     assert [(item["seller_name"], item["sold"]) for item in report["differences"]] == [("anna", None)]
-    assert get_member_totals(report, "anna")["sold"] == "30.00 EUR", "what the buyer has written counts"
+    assert get_member_totals(report, "anna")["sold"] == "30.00 EUR", "the buyer's figure is used"
 
 
 def test_accounts_are_published_at_most_hourly(post: FakeTransport) -> None:
@@ -152,7 +152,7 @@ def test_only_treasurer_records_entries_and_all_nodes_see_them(post: FakeTranspo
     appoint_treasurer(net, "cara")
     net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
     net.run_operation("cara", treasury_operations.record_journal_entry, what="spending", amount="0.01", name="x")
-    with pytest.raises(InvalidInputError, match="cannot be booked"):
+    with pytest.raises(InvalidInputError, match="Invalid journal entry"):
         net.run_operation("cara", treasury_operations.record_journal_entry, **{**fields, "what": "loan"})
     (euros,) = net.run_operation("bert", treasury_operations.show_treasury)["currencies"]
     assert euros["balance"]["text"] == "249.99 EUR"
@@ -162,16 +162,16 @@ def test_only_treasurer_records_entries_and_all_nodes_see_them(post: FakeTranspo
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"what": "fee"}, "Say which member"),
+        ({"what": "fee"}, "Select a member"),
         ({"amount": "-5"}, "-5"),
-        ({"amount": "0"}, "cannot be booked"),
+        ({"amount": "0"}, "Invalid journal entry"),
         ({"amount": "1.5", "currency": "JPY"}, "1.5"),
-        ({"amount": "1", "currency": "euros"}, "cannot be booked"),
-        ({"day": "2999-01-01"}, "not moved yet"),
+        ({"amount": "1", "currency": "euros"}, "Invalid journal entry"),
+        ({"day": "2999-01-01"}, "cannot be in the future"),
         ({"day": "31.12.2026"}, "like 2026-12-31"),
-        ({"link": "javascript:alert(1)"}, "begins with https"),
-        ({"what": "spending", "vote": "ab"}, "No vote has decided"),
-        ({"period": "2026-13"}, "is no time"),
+        ({"link": "javascript:alert(1)"}, "must start with https"),
+        ({"what": "spending", "vote": "ab"}, "No approved spending matches"),
+        ({"period": "2026-13"}, "is not a valid period"),
     ],
 )
 def test_invalid_journal_entry_is_rejected(post: FakeTransport, fields: dict[str, str], message: str) -> None:
@@ -239,7 +239,7 @@ def test_patronage_refunds_match_on_all_nodes_and_add_up(post: FakeTransport) ->
     assert reports[0] == reports[1] | {"own_node": reports[0]["own_node"]} == reports[2]
     parts = {item["member_name"]: item["refund"]["minor"] + item["refunded"]["minor"] for item in reports[0]["members"]}
     assert parts == {"anna": 3_601, "bert": 2_400, "cara": 1_200}
-    assert sum(parts.values()) + reports[0]["reserve"]["minor"] == 9_001, "all of what came in, less what was spent"
+    assert sum(parts.values()) + reports[0]["reserve"]["minor"] == 9_001, "income minus expenses is fully allocated"
 
 
 def test_report_includes_node_costs(post: FakeTransport) -> None:
@@ -254,7 +254,7 @@ def test_report_includes_node_costs(post: FakeTransport) -> None:
 
 @pytest.mark.parametrize("period", ["26", "2026-13", "2026-00", "soon"])
 def test_invalid_period_is_rejected(post: FakeTransport, period: str) -> None:
-    with pytest.raises(InvalidInputError, match="is no time"):
+    with pytest.raises(InvalidInputError, match="is not a valid period"):
         post.net.run_operation("anna", treasury_operations.show_treasury, period=period)
 
 

@@ -77,7 +77,7 @@ def test_rotation_is_fair_and_independent_of_entry_order() -> None:
     assert all(picks.count(candidate) == 12 for candidate in entries)
     assert picks == [sponsors.select_sponsor(entries[::-1], b"p" * 32, day) for day in range(60)]
     assert picks != [sponsors.select_sponsor(entries, b"q" * 32, day) for day in range(60)], (
-        "a page decides, nobody else"
+        "the block ID seeds the rotation"
     )
 
 

@@ -88,14 +88,14 @@ def test_centrally_billed_order_cannot_be_paid_separately(post: FakeTransport) -
     order = complete_order(post, "anna", "bert", 2)
     details = net.run_operation("bert", order_operations.show_order, order=order)
     assert (details["on_bill"], details["bill_month"]) == (True, 202701)
-    with pytest.raises(InvalidInputError, match="pay that bill, and nothing by itself"):
+    with pytest.raises(InvalidInputError, match="Do not pay it separately"):
         post.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
     (invoice,) = post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="bill")[
         "bills"
     ]
     assert (invoice["account"], invoice["due_ms"]) == (None, None)
     assert (
-        "Paid through the co-op"
+        "Settled through the co-op"
         in net.run_operation("bert", invoice_operations.export_document, order=order, paper="invoice")["ubl"]
     )
     post.execute(
@@ -107,7 +107,7 @@ def test_centrally_billed_order_cannot_be_paid_separately(post: FakeTransport) -
         said={"amount_minor": 2_140},
     )
     publish_all_accounts(post)
-    assert get_balances(post) == {"anna": -40, "bert": 0}, "paid in cash after all: the fee is left"
+    assert get_balances(post) == {"anna": -40, "bert": 0}, "only the fee remains after a direct payment"
 
 
 def test_orders_placed_before_central_billing_are_paid_directly(post: FakeTransport) -> None:
@@ -138,10 +138,10 @@ def test_treasurer_settles_statements_without_counting_them_as_income(post: Fake
         net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, period=MONTH)
     appoint_treasurer(net, "cara")
     for fields, message in (
-        ({"period": "2027"}, "for one month"),
+        ({"period": "2027"}, "covers one month"),
         ({"period": MONTH, "seen": "1.00 EUR"}, "has changed since"),
-        ({"period": MONTH, "currency": "chf"}, "Nothing is open"),
-        ({}, "Nothing is open"),
+        ({"period": MONTH, "currency": "chf"}, "Nothing is outstanding"),
+        ({}, "Nothing is outstanding"),
     ):
         with pytest.raises(InvalidInputError, match=message):
             net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, **fields)
@@ -169,7 +169,7 @@ def test_repeated_settlement_is_recorded_once(post: FakeTransport, monkeypatch: 
     with monkeypatch.context() as patch:
         patch.setattr(NodeContext, "publish", lambda *_: PostCommit())
         net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
-        with pytest.raises(InvalidInputError, match="Nothing is open"):
+        with pytest.raises(InvalidInputError, match="Nothing is outstanding"):
             net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
     net.run_operation("cara", treasury_operations.report_node_cost, amount="1")
     assert get_balances(post, "anna", "open")["bert"] == 0
@@ -179,9 +179,9 @@ def test_repeated_settlement_is_recorded_once(post: FakeTransport, monkeypatch: 
 def test_partial_payment_requires_member_and_month(post: FakeTransport, what: str) -> None:
     appoint_treasurer(post.net, "cara")
     fields: dict[str, str] = {"what": what, "amount": "1"}
-    with pytest.raises(InvalidInputError, match="which member"):
+    with pytest.raises(InvalidInputError, match="Select a member"):
         post.net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
-    with pytest.raises(InvalidInputError, match="which month"):
+    with pytest.raises(InvalidInputError, match="Specify the month"):
         post.net.run_operation(
             "cara", treasury_operations.record_journal_entry, **fields, member=post.net["anna"].member_id.hex()
         )
@@ -212,6 +212,6 @@ def test_storefront_commission_appears_on_both_statements(post: FakeTransport, b
     assert not net.run_operation("cara", treasury_operations.show_statement, period=MONTH)["rests"]
     (owed,) = net.run_operation("anna", earnings.list_commissions)["owed"]
     assert (owed["due"]["minor"], owed["on_bill"]["minor"], owed["open"]["minor"]) == (200, 200, 0)
-    with pytest.raises(NotFoundError, match="Nothing is due"):
+    with pytest.raises(NotFoundError, match="No commission is due"):
         net.run_operation("anna", earnings.mark_commissions_paid, member="bert", owed=True)
     assert net.run_operation("cara", treasury_operations.show_treasury)["differences"] == []

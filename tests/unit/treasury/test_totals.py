@@ -115,7 +115,7 @@ def test_former_members_account_is_ignored(store: Database) -> None:
     store.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9)  # type: ignore[arg-type]
     actual = store.read(lambda tables: LedgerSnapshot(tables, fake_membership(anna)).reconcile(YEAR)).totals
     assert (actual[anna, "EUR"].fee_minor, actual[bert, "EUR"].patronage_purchases_minor) == (20, 0), (
-        "as the buyer has written"
+        "the buyer's figures are used"
     )
 
 

@@ -279,7 +279,7 @@ async def wait_until(condition: Callable[[], bool], seconds: float = 20.0) -> No
     """Poll until *condition* is true, or fail after *seconds*."""
     deadline = time.monotonic() + seconds
     while not condition():
-        assert time.monotonic() < deadline, "this did not come true in time"
+        assert time.monotonic() < deadline, "the condition was not met in time"
         await asyncio.sleep(0.005)
 
 

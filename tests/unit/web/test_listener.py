@@ -29,7 +29,7 @@ def test_inherited_socket_is_adopted_once(monkeypatch: pytest.MonkeyPatch, name:
         assert taken.getsockname()[1] == port
         assert not taken.get_inheritable()
     assert listener._get_inherited_sockets("127.0.0.1", 0) == []
-    assert "LISTEN_FDS" not in os.environ, "what the node starts has sockets of its own"
+    assert "LISTEN_FDS" not in os.environ, "child processes must not inherit the variables"
 
 
 def test_socket_for_another_process_is_ignored(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -47,7 +47,7 @@ def test_socket_is_not_reused_after_address_change(monkeypatch: pytest.MonkeyPat
 
 def test_non_tcp_socket_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     pass_socket(monkeypatch, socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
-    with pytest.raises(NodeError, match="see ListenStream"):
+    with pytest.raises(NodeError, match="Check ListenStream"):
         listener._get_inherited_sockets("127.0.0.1", 0)
 
 

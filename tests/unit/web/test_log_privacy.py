@@ -77,7 +77,7 @@ async def test_log_contains_no_personal_data(tmp_path: Path, monkeypatch: pytest
         assert (await submit_login(node, token=token)).status == 303
     coop.close()
     text = log.getvalue()
-    assert text.count("a request failed") == 4
+    assert text.count("Request failed") == 4
     assert "/order/{link}" in text
     secrets = (order.split("/")[-1], room.split("/")[-1], token, PASSPHRASE, *CUSTOMER.values(), *GOAL_FORM.values())
     assert not [secret for secret in secrets if secret in text]

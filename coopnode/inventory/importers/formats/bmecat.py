@@ -72,7 +72,7 @@ def read_listings(source: XmlSource, currency: str) -> Iterator[RowResult]:
         if isinstance(record, BadRow):
             yield record
         elif record.element.get("mode") == "delete":
-            yield record.to_skipped_row("the catalogue says that it is no longer sold")
+            yield record.to_skipped_row("marked as deleted in the catalog")
         else:
             try:
                 yield _parse_listing(record, catalog)
@@ -124,7 +124,7 @@ def _parse_listing(record: XmlRecord, catalog: _CatalogHeader) -> ImportedListin
     tag_prefix = element.tag  # ARTICLE in 1.2, PRODUCT in 2005
     sku = find_text(element, "SUPPLIER_AID") or find_text(element, "SUPPLIER_PID")
     if not sku:
-        raise ParseError("has no sku (article number)")
+        raise ParseError("has no SKU")
     details = element.find(f"{tag_prefix}_DETAILS")
     details = Element("none") if details is None else details
     group = catalog.group_index.get(sku)
@@ -248,4 +248,4 @@ def _parse_factor(element: Element | None, name: str) -> Decimal:
     return parse_number(find_text(element, name) or "1", decimal=".") or Decimal(1)
 
 
-FORMAT = ImportFormat("bmecat", "BMEcat catalogue", REQUIRED_FIELDS, XmlSource, matches_format, read_listings)
+FORMAT = ImportFormat("bmecat", "BMEcat catalog", REQUIRED_FIELDS, XmlSource, matches_format, read_listings)

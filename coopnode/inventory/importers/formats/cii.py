@@ -51,7 +51,7 @@ def _parse_listing(record: XmlRecord, currency: str) -> ImportedListing:
     gtin = find_text(product, "GlobalID")
     sku = find_text(product, "SellerAssignedID") or gtin
     if not sku:
-        raise ParseError("has no sku (article number)")
+        raise ParseError("has no SKU")
     properties = (
         (find_text(element, "Description"), find_text(element, "Value"))
         for element in product.findall("ApplicableProductCharacteristic")

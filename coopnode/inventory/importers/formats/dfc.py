@@ -118,7 +118,7 @@ def _parse_listing(number: int, product: GraphNode, graph: _Graph, currency: str
     offer = next(filter(None, offers), {})
     sku = _as_text(item.get("sku")) or _as_text(product.get("sku")) or _get_id(product).rstrip("/").rpartition("/")[2]
     if not sku:
-        raise ParseError("has no sku (article number)")
+        raise ParseError("has no SKU")
     listing = {
         "title": fields.parse_title(_as_text(product.get("name"))),
         **_parse_unit(product, graph),
@@ -208,5 +208,5 @@ def _custom_prefixes(content: Any) -> Iterator[str]:
 
 
 FORMAT = ImportFormat(
-    "dfc", "catalogue of the Data Food Consortium (JSON-LD)", REQUIRED_FIELDS, JsonSource, matches_format, read_listings
+    "dfc", "Data Food Consortium catalog (JSON-LD)", REQUIRED_FIELDS, JsonSource, matches_format, read_listings
 )

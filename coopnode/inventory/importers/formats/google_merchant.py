@@ -87,7 +87,7 @@ def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, currency:
 
     sku = first_value("id")
     if not sku:
-        raise ParseError("has no sku (article number)")
+        raise ParseError("has no SKU")
     listing = {
         "title": fields.parse_title(html_to_text(first_value("title"))),
         **_parse_pricing(
@@ -149,10 +149,5 @@ def _parse_stock(availability: str, quantity: str) -> tuple[ImportedStockLevel, 
 
 
 FORMAT = ImportFormat(
-    "google",
-    "product feed of Google Merchant",
-    REQUIRED_FIELDS,
-    (TableSource, XmlSource),
-    matches_format,
-    read_listings,
+    "google", "Google Merchant product feed", REQUIRED_FIELDS, (TableSource, XmlSource), matches_format, read_listings
 )

@@ -198,8 +198,8 @@ def _map_columns(table: TableSource) -> ColumnsByField:
             continue
         if name in columns:
             raise UnreadableFileError(
-                f"{table.path.name} has two columns for the {name}, '{columns[name]}' and '{column}': "
-                "remove or rename one of them."
+                f"{table.path.name} has two columns for the {name}: '{columns[name]}' and '{column}'. Remove or "
+                "rename one of them."
             )
         columns[name] = column
     return columns
@@ -233,16 +233,16 @@ class _RowParser:
         try:
             sku = self._get_cell(row, "sku")
             if not sku and self._get_cell(row, "title").strip(" :").casefold() in _TOTALS:
-                return row.to_skipped_row("a line with totals")
+                return row.to_skipped_row("a totals row")
             if _SCIENTIFIC_NOTATION.fullmatch(sku):
                 raise ParseError(
-                    f"'{sku}' was rounded by a spreadsheet: format the column as text and fill it in again"
+                    f"'{sku}' was rounded by a spreadsheet: format the column as text and enter the value again"
                 )
             listing = self._parse_fields(row)
             if not sku and "sku" not in self._columns:
                 sku = slugify(listing["title"])
             if not sku:
-                raise ParseError("has no sku (article number)")
+                raise ParseError("has no SKU")
             return ImportedListing(sku, listing, self._parse_stock(row), row.number, row.line_if_different())
         except ParseError as error:
             return row.to_bad_row(str(error))
@@ -252,7 +252,7 @@ class _RowParser:
         try:
             sku, stock = self._get_cell(row, "sku"), self._parse_stock(row)
             if not sku:
-                raise ParseError("has no sku (article number)")
+                raise ParseError("has no SKU")
             return ImportedStockUpdate(sku, stock, row.number, row.line_if_different()) if stock else None
         except ParseError as error:
             return row.to_bad_row(str(error))
@@ -303,7 +303,7 @@ class _RowParser:
         for tier in split_list(cell, ",;|\n"):
             quantity, colon, price = tier.partition(":")
             if not colon:
-                raise ParseError(f"'{tier.strip()[:40]}' does not say from how many on: write 10: 3.90")
+                raise ParseError(f"'{tier.strip()[:40]}' has no minimum quantity: use the form 10: 3.90")
             tiers.append([fields.parse_integer(quantity), parse_price(price, currency, decimal=self._decimal)])
         return tiers
 
@@ -357,7 +357,7 @@ def _parse_attributes(cell: str) -> dict[str, str]:
     for line in filter(None, map(str.strip, cell.split("\n"))):
         pair = split_name_value(line)
         if pair is None:
-            raise ParseError(f"'{line[:40]}' is not a property: write Colour: red, each on a line of its own")
+            raise ParseError(f"'{line[:40]}' is not a valid attribute: use the form Color: red, one per line")
         attributes[pair[0]] = pair[1]
     return attributes
 
@@ -367,7 +367,7 @@ def _parse_image_hashes(cell: str) -> list[bytes]:
     try:
         return [bytes.fromhex(digest) for digest in split_list(cell, ",")]
     except ValueError as error:
-        raise ParseError("the hash of a picture has 64 hex digits") from error
+        raise ParseError("an image hash must have 64 hex digits") from error
 
 
 _SIMPLE_PARSERS: dict[str, Callable[[str], Any]] = {
@@ -391,8 +391,8 @@ _LISTING_FIELD = {"pack": "pack_milli", "picture_hashes": "pictures", "tax_perce
 
 
 FORMAT = ImportFormat(
-    "plain", "plain table, one row an article", REQUIRED_FIELDS, TableSource, matches_format, read_listings
+    "plain", "plain table with one product per row", REQUIRED_FIELDS, TableSource, matches_format, read_listings
 )
 STOCK_ONLY_FORMAT = ImportFormat(
-    "quantities", "quantities by article number", ("sku", "quantity"), TableSource, is_stock_only, read_stock_updates
+    "quantities", "table of quantities by SKU", ("sku", "quantity"), TableSource, is_stock_only, read_stock_updates
 )

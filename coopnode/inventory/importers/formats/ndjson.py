@@ -58,7 +58,8 @@ def _parse_line(number: int, line: str) -> ImportedListing | BadRow:
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return BadRow(
-            number, 'is not an article as JSON: it needs "sku" and "listing", as `coopnode stock export` writes'
+            number,
+            'is not a valid JSON listing: "sku" and "listing" are required, as written by `coopnode stock export`',
         )
 
 
@@ -69,10 +70,5 @@ def _parse_stock(
 
 
 FORMAT = ImportFormat(
-    "ndjson",
-    "NDJSON as `coopnode stock export` writes it",
-    REQUIRED_FIELDS,
-    NdjsonSource,
-    matches_format,
-    read_listings,
+    "ndjson", "NDJSON file from `coopnode stock export`", REQUIRED_FIELDS, NdjsonSource, matches_format, read_listings
 )

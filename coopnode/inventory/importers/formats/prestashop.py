@@ -69,8 +69,8 @@ def read_with_variants(archive: ArchiveSource, currency: str) -> Iterator[RowRes
     variants = [table for table in archive.tables if not matches_format(table.names)]
     if len(products) != 1 or len(variants) != 1:
         raise UnreadableFileError(
-            f"{archive.path.name} must have one table of products in it and one of their variants: "
-            "leave out the others, or unpack it and import the table you need."
+            f"{archive.path.name} must contain one product table and one variant table. Remove the other files, "
+            "or extract it and import the table you need."
         )
     return _join_variants(products[0], variants[0], currency)
 
@@ -97,7 +97,7 @@ def _join_variants(products: TableSource, variants: TableSource, currency: str) 
             yield _try_parse(product, product.parse)
     for orphans in variants_by_product.values():
         yield from (
-            orphan.row.to_bad_row("the product of this variant is not in the other table") for orphan in orphans
+            orphan.row.to_bad_row("this variant's product is missing from the product table") for orphan in orphans
         )
 
 
@@ -105,8 +105,8 @@ def reject_variants_only(table: TableSource) -> None:
     """Raise UnreadableFileError if the table has variants without their products."""
     if has_variant_columns(table.names):
         raise UnreadableFileError(
-            f"{table.path.name} lists variants of PrestaShop without their names and prices: "
-            "pack it into one ZIP together with the table of products, and import that."
+            f"{table.path.name} lists PrestaShop variants without names and prices. Put it in a ZIP file "
+            "together with the product table and import that."
         )
 
 
@@ -157,11 +157,11 @@ class _ProductRow:
         if product.get("active", "status", "enabled").casefold() in ("0", "no", "false", "disabled"):
             return self.row.to_skipped_row("not published in the shop")
         if product.get("visibility").casefold() == "none":
-            return self.row.to_skipped_row("hidden from the shop's own catalogue")
+            return self.row.to_skipped_row("hidden from the shop's catalog")
         product_id = product.get("product id", "id")
         parent = product.get("reference") or (f"ps-{product_id}" if product_id else "")
         if not parent:
-            raise ParseError("has no sku (article number)")
+            raise ParseError("has no SKU")
         listing = product._parse_fields()
         if not options:
             return self.row.to_listing(parent, listing, self._parse_stock(product))
@@ -188,7 +188,7 @@ class _ProductRow:
         candidates = ([raw_values], raw_values.split(","), raw_values.split("|"))
         values = next((candidate for candidate in candidates if len(candidate) == len(groups)), None)
         if values is None:
-            raise ParseError(f"'{raw_values[:60]}' does not have as many values as there are attributes")
+            raise ParseError(f"the number of values in '{raw_values[:60]}' does not match the number of attributes")
         return {name: _POSITION_SUFFIX.sub("", value.strip()) for name, value in zip(groups, values, strict=True)}
 
     def _parse_fields(self) -> dict[str, Any]:
@@ -247,7 +247,7 @@ class _ProductRow:
                 (self._parse_amount(prices[column]) for column in prices if _PRICE_COLUMNS[column] is False), Decimal(0)
             )
             if not net:
-                raise ParseError("has a price of its own: export the prices of the products without tax as well")
+                raise ParseError("has a variant-specific price: also export the product prices excluding tax")
             impact *= price / net
         price = self._apply_discount(price + impact, is_net=tax_included is False)
         if price < 0:
@@ -304,11 +304,11 @@ class _ProductRow:
 
 
 FORMAT = ImportFormat(
-    "prestashop", "product table of PrestaShop", REQUIRED_FIELDS, TableSource, matches_format, read_listings
+    "prestashop", "PrestaShop product table", REQUIRED_FIELDS, TableSource, matches_format, read_listings
 )
 VARIANTS_FORMAT = ImportFormat(
     "prestashop-variants",
-    "ZIP with the tables of products and of variants (combinations) of PrestaShop",
+    "ZIP of PrestaShop product and variant (combination) tables",
     REQUIRED_VARIANT_FIELDS,
     ArchiveSource,
     lambda columns: matches_format(columns) and has_variant_columns(columns),

@@ -58,7 +58,7 @@ def read_listings(table: TableSource, currency: str) -> Iterator[RowResult]:
             if isinstance(row, BadRow):
                 yield row
             elif not handle:
-                yield row.to_bad_row("has no handle, so the product it belongs to is unknown")
+                yield row.to_bad_row("has no handle, so its product is unknown")
             else:
                 rows.append(row)
         if rows:
@@ -175,6 +175,4 @@ class ShopifyProduct:
         return _first_cell(row, self._columns[name])
 
 
-FORMAT = ImportFormat(
-    "shopify", "product export of Shopify", REQUIRED_FIELDS, TableSource, matches_format, read_listings
-)
+FORMAT = ImportFormat("shopify", "Shopify product export", REQUIRED_FIELDS, TableSource, matches_format, read_listings)

@@ -56,5 +56,5 @@ def _parse_stock_update(row: TableRow, default_location: str) -> RowResult:
 
 
 FORMAT = ImportFormat(
-    "shopify-inventory", "inventory export of Shopify", REQUIRED_FIELDS, TableSource, matches_format, read_stock_updates
+    "shopify-inventory", "Shopify inventory export", REQUIRED_FIELDS, TableSource, matches_format, read_stock_updates
 )

@@ -37,7 +37,7 @@ def read_listings(source: XmlSource, currency: str) -> Iterator[RowResult]:
         if isinstance(record, BadRow):
             yield record
         elif find_text(record.element, "ActionCode").casefold() in ("delete", "3"):
-            yield record.to_skipped_row("the catalogue says that it is no longer sold")
+            yield record.to_skipped_row("marked as deleted in the catalog")
         else:
             try:
                 yield _parse_listing(record, currency)
@@ -53,7 +53,7 @@ def _parse_listing(record: XmlRecord, currency: str) -> ImportedListing:
     gtin = find_text(item, "StandardItemIdentification/ID")
     sku = find_text(item, "SellersItemIdentification/ID") or gtin
     if not sku:
-        raise ParseError("has no sku (article number)")
+        raise ParseError("has no SKU")
     documents = [_parse_attachment(element) for element in item.findall("ItemSpecificationDocumentReference")]
     category, codes = _parse_classification(item)
     properties = (
@@ -149,6 +149,4 @@ def _parse_factor(element: Element, name: str) -> Decimal:
     return parse_number(find_text(element, name) or "1", decimal=".")
 
 
-FORMAT = ImportFormat(
-    "ubl", "UBL catalogue, order or invoice", REQUIRED_FIELDS, XmlSource, matches_format, read_listings
-)
+FORMAT = ImportFormat("ubl", "UBL catalog, order or invoice", REQUIRED_FIELDS, XmlSource, matches_format, read_listings)

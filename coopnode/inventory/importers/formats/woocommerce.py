@@ -155,13 +155,13 @@ def _get_skip_reason(row: TableRow, types: set[str]) -> str:
     if row.get("published") in ("0", "-1"):
         return "not published in the shop"
     if row.get("visibility in catalog").casefold() == "hidden":
-        return "hidden from the shop's own catalogue"
+        return "hidden from the shop's catalog"
     if "grouped" in types:
-        return "a grouped product: its parts are listed by themselves"
+        return "a grouped product: its parts are listed separately"
     if "external" in types:
         return "an external product: another shop sells it"
     if "simple" not in types:
-        return f"a product of type '{row.get('type')[:40]}', which has no listing here"
+        return f"unsupported product type '{row.get('type')[:40]}'"
     return ""
 
 
@@ -207,5 +207,5 @@ def _unescape_newlines(text: str) -> str:
 
 
 FORMAT = ImportFormat(
-    "woocommerce", "product export of WooCommerce", REQUIRED_FIELDS, TableSource, matches_format, read_listings
+    "woocommerce", "WooCommerce product export", REQUIRED_FIELDS, TableSource, matches_format, read_listings
 )

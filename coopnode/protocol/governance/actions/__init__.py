@@ -40,6 +40,6 @@ def apply_actions(actions: Iterable[Action], state: CoopState, block_context: Bl
         name = action.get("act")
         handler = ACTION_HANDLERS.get(name) if isinstance(name, str) else None
         if handler is None:
-            raise ProtocolError(RejectionReason.BAD_ACT, f"the act {str(name)[:40]!a} is not known here")
+            raise ProtocolError(RejectionReason.BAD_ACT, f"unknown action {str(name)[:40]!a}")
         state = scheduled_effects.apply_due_effects(handler(action, state, block_context.with_block_identities(state)))
     return state

@@ -74,7 +74,7 @@ def apply_key_change(action: Action, state: CoopState, block_context: BlockConte
     validation.check_fields(action, _KEY)
     entry = state.members.get(action["member"])
     if entry is None:
-        raise ProtocolError(RejectionReason.NOT_MEMBER, "the member has no line on the roster")
+        raise ProtocolError(RejectionReason.NOT_MEMBER, "the member is not on the roster")
     member_identity = block_context.get_identity(entry.member_id)
     previous = (
         next((statement for statement in member_identity.branches if statement.statement_id == entry.identity_id), None)
@@ -82,7 +82,7 @@ def apply_key_change(action: Action, state: CoopState, block_context: BlockConte
         else None
     )
     if previous is None:
-        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the identity statement on record is not known here")
+        raise ProtocolError(RejectionReason.UNKNOWN_AUTHOR, "the recorded identity statement is unknown to this node")
     log = [identity.decode_identity_statement(data) for data in action["log"]]
     for statement in log:
         identity.get_signer_priority(statement, previous)
@@ -94,7 +94,7 @@ def apply_leave(action: Action, state: CoopState, block_context: BlockContext) -
     """Remove a member at their request. Raises ProtocolError (not_member; bad_act for the last voter)."""
     statement = _verify_self_statement(action, LEAVE, state, block_context)
     if state.active == (statement.member_id,):
-        raise ProtocolError(RejectionReason.BAD_ACT, "the last active member cannot leave: nobody could write it down")
+        raise ProtocolError(RejectionReason.BAD_ACT, "the last active member cannot leave: no teller would remain")
     entry = state.require_member(statement.member_id)
     updated = replace(entry, status=LEFT, suspended_until_ms=0, since_slot=state.slot)
     return state.with_member(updated)
@@ -105,7 +105,7 @@ def apply_reactivate(action: Action, state: CoopState, block_context: BlockConte
     statement = _verify_self_statement(action, REACTIVATE, state, block_context)
     entry = state.require_member(statement.member_id)
     if entry.status != DORMANT:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the member is awake")
+        raise ProtocolError(RejectionReason.BAD_ACT, "the member is not dormant")
     return state.with_member(replace(entry, status=ACTIVE, absent_since_ms=0, since_slot=state.slot))
 
 
@@ -126,7 +126,10 @@ def _verify_self_statement(action: Action, kind: str, state: CoopState, block_co
     entry = state.require_member(statement.member_id)
     state.verify_statement(statement, block_context.get_identity)
     if not entry.since_slot <= statement.fields["slot"] < state.slot:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the member did not say so since its standing has changed last")
+        raise ProtocolError(
+            RejectionReason.BAD_ACT,
+            "the statement names a slot before the member's last status change or in the future",
+        )
     return statement
 
 
@@ -139,12 +142,12 @@ def apply_evidence(action: Action, state: CoopState, block_context: BlockContext
     validation.check_fields(action, _EVIDENCE)
     first, second = (statements.decode_statement(action[name]) for name in ("first", "second"))
     if first.member_id != second.member_id or not is_equivocation(first, second):
-        raise ProtocolError(RejectionReason.BAD_ACT, "the two statements do not contradict each other")
+        raise ProtocolError(RejectionReason.BAD_ACT, "the two statements do not conflict")
     entry = state.require_member(first.member_id)
     # Evidence for a future slot would block all other evidence until that slot.
     if not entry.fault_slot < first.fields["slot"] <= state.slot:
         raise ProtocolError(
-            RejectionReason.BAD_ACT, "a contradiction of this teller is on record already, or comes too early"
+            RejectionReason.BAD_ACT, "the evidence is for a future slot or is not newer than the recorded evidence"
         )
     for statement in (first, second):
         state.verify_statement(statement, block_context.get_identity)

@@ -79,13 +79,13 @@ def apply_open_poll(action: dict[str, Any], state: CoopState, block_context: Blo
     seconders = set()
     for second in (statements.decode_statement_as(data, SECOND) for data in action["seconds"]):
         if second.fields["proposal"] != proposal.statement_id:
-            raise ProtocolError(RejectionReason.BAD_ACT, "a second belongs to another proposal")
+            raise ProtocolError(RejectionReason.BAD_ACT, "a second refers to a different proposal")
         if not state.is_active(second.member_id) or second.member_id == proposal.member_id:
             raise ProtocolError(RejectionReason.NOT_ENTITLED, "only another active member can second a proposal")
         state.verify_statement(second, block_context.get_identity)
         seconders.add(second.member_id)
     if len(seconders) < count_required_seconds(proposal, state):
-        raise ProtocolError(RejectionReason.BAD_ACT, "too few members have seconded the proposal")
+        raise ProtocolError(RejectionReason.BAD_ACT, "the proposal does not have enough seconds")
     return state.with_poll(poll)
 
 
@@ -104,9 +104,9 @@ def create_poll(proposal: SignedStatement, state: CoopState) -> PollState:
     method is invalid.
     """
     if len(proposal.signed.body) > MAX_PROPOSAL_BYTES:
-        raise ProtocolError(RejectionReason.TOO_LARGE, f"a proposal has at most {MAX_PROPOSAL_BYTES} bytes")
+        raise ProtocolError(RejectionReason.TOO_LARGE, f"the proposal exceeds {MAX_PROPOSAL_BYTES} bytes")
     if proposal.statement_id in state.polls or proposal.statement_id in state.outcomes:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the proposal has come to a vote already")
+        raise ProtocolError(RejectionReason.BAD_ACT, "a poll was already opened for this proposal")
     if proposal.fields["effect"]["what"] != "appeal":
         _check_can_propose(proposal.member_id, state)
     decision = effects.check_effect(proposal, state)
@@ -138,7 +138,8 @@ def _check_can_propose(proposer: bytes, state: CoopState) -> None:
     own_poll_count = sum(poll.proposal.member_id == proposer for poll in state.polls.values())
     if len(state.polls) >= MAX_OPEN_POLLS or own_poll_count >= MAX_POLLS_PER_MEMBER:
         raise ProtocolError(
-            RejectionReason.BAD_ACT, f"{MAX_OPEN_POLLS} polls are under way, or {MAX_POLLS_PER_MEMBER} of this member"
+            RejectionReason.BAD_ACT,
+            f"too many open polls: the limit is {MAX_OPEN_POLLS} in total and {MAX_POLLS_PER_MEMBER} per member",
         )
 
 
@@ -153,11 +154,11 @@ def apply_count(action: dict[str, Any], state: CoopState, block_context: BlockCo
     if poll is None or poll.due_ms is None or poll.count_index != action["moment"]:
         raise ProtocolError(RejectionReason.BAD_ACT, "no such count is due")
     if state.time_ms < poll.due_ms:
-        raise ProtocolError(RejectionReason.BAD_ACT, "the poll is counted before its time")
+        raise ProtocolError(RejectionReason.BAD_ACT, "the poll is not due to be counted yet")
     voters = decode_voter_bitmap(action["voted"], poll)
     result = decode_count_result(action["result"])
     if result.voters != len(voters):
-        raise ProtocolError(RejectionReason.WRONG_COUNT, "the count has another number of voters than it names")
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "the number of voters does not match the voter bitmap")
     polls.check_count_plausible(result, poll)
     ballots = block_context.get_ballots(action)
     if ballots is not None:
@@ -210,7 +211,7 @@ def decode_count_result(row: list[Any]) -> CountResult:
 def decode_voter_bitmap(bits: bytes, poll: PollState) -> list[bytes]:
     """Return the voters whose bit is set. Raises ProtocolError (wrong_shape) for a wrong length or padding."""
     if len(bits) != -(-len(poll.voters) // 8) or int.from_bytes(bits, "big") & ((1 << (-len(poll.voters) % 8)) - 1):
-        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'voted' has one bit for each who may vote")
+        raise ProtocolError(RejectionReason.WRONG_SHAPE, "'voted' must have exactly one bit per eligible voter")
     return [voter for index, voter in enumerate(poll.voters) if bits[index // 8] & 0x80 >> index % 8]
 
 
@@ -221,11 +222,11 @@ def _recount(
         ballot_lists.hash_ballots(map(ballot_lists.make_ballot_ref, ballots)) != root
         or [ballot.member_id for ballot in ballots] != voters
     ):
-        raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots are not those of the voters that the count names")
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots do not match the count's hash or voter bitmap")
     for ballot in ballots:
         check_countable(ballot, poll, state)
     if tally.count_choices(poll.question, [ballot.fields["choice"] for ballot in ballots]) != result:
-        raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots give another result")
+        raise ProtocolError(RejectionReason.WRONG_COUNT, "the ballots produce a different result")
 
 
 def check_countable(ballot: SignedStatement, poll: PollState, state: CoopState) -> None:
@@ -235,9 +236,7 @@ def check_countable(ballot: SignedStatement, poll: PollState, state: CoopState) 
     """
     polls.check_ballot(ballot, poll)
     if ballot.epoch < state.members[ballot.member_id].epoch:
-        raise ProtocolError(
-            RejectionReason.EPOCH_NOT_FENCED, "the voter's key has changed since: the ballot must be cast again"
-        )
+        raise ProtocolError(RejectionReason.EPOCH_NOT_FENCED, "the voter's key has changed; cast the ballot again")
 
 
 def tally_provisional(poll: PollState, ballots: Iterable[SignedStatement], state: CoopState) -> PollTally:

@@ -55,7 +55,7 @@ def check_question(question: PollQuestion) -> None:
     """Raise ProtocolError (out_of_range) for an unknown method or settings that it does not support."""
     method = METHODS.get(question.method)
     if method is None:
-        raise _out_of_range_error(f"there is no method '{question.method}'")
+        raise _out_of_range_error(f"unknown voting method '{question.method}'")
     if not (1 <= question.option_count <= MAX_OPTIONS if method.has_options else question.option_count == 0):
         raise _out_of_range_error(f"a vote by {question.method} cannot have {question.option_count} options")
     if not 1 <= question.seats <= (question.option_count if method.has_seats else 1):
@@ -63,11 +63,11 @@ def check_question(question: PollQuestion) -> None:
             f"a vote by {question.method} on {question.option_count} options cannot fill {question.seats} seats"
         )
     if sorted(question.tie_break_order) != list(range(question.option_count)):
-        raise _out_of_range_error("the lots must name each option once")
+        raise _out_of_range_error("the tie-break order must list each option once")
     if question.method == "yes_no" and not majority.HALF_BP <= question.threshold_bp <= majority.BASIS_POINTS:
-        raise _out_of_range_error("a motion needs at least half of the votes, and at most all")
+        raise _out_of_range_error("the threshold of a motion must be between 50% and 100%")
     if question.method == "number" and question.low > question.high:
-        raise _out_of_range_error("the lowest number must not be above the highest")
+        raise _out_of_range_error("the minimum must not exceed the maximum")
 
 
 def check_choice(question: PollQuestion, choice: BallotChoice) -> None:

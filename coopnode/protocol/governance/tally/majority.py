@@ -18,7 +18,7 @@ BASIS_POINTS = 10_000
 def check_yes_no(question: PollQuestion, choice: BallotChoice) -> None:
     """Raise ProtocolError (wrong_choice) unless the choice is yes or no."""
     if choice not in (YES, NO):
-        raise invalid_choice_error("a ballot on a motion says yes, no or abstain")
+        raise invalid_choice_error("a ballot on a motion must be yes, no or abstain")
 
 
 def count_yes_no(question: PollQuestion, ballots: Mapping[str, int]) -> MethodResult:

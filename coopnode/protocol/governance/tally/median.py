@@ -15,7 +15,9 @@ from coopnode.protocol.governance.tally.question import BallotChoice, MethodResu
 def check_number(question: PollQuestion, choice: BallotChoice) -> None:
     """Raise ProtocolError (wrong_choice) unless the choice is an integer within the question's bounds."""
     if type(choice) is not int or not question.low <= choice <= question.high:
-        raise invalid_choice_error(f"a ballot names a whole number from {question.low} to {question.high}, or abstains")
+        raise invalid_choice_error(
+            f"a ballot must be a whole number from {question.low} to {question.high}, or abstain"
+        )
 
 
 def count_median(question: PollQuestion, ballots: Mapping[int, int]) -> MethodResult:

@@ -66,5 +66,5 @@ def invalid_choice_error(detail: str) -> ProtocolError:
 def parse_choice_list(choice: BallotChoice) -> tuple[int, ...]:
     """Return the choice as a tuple. Raises ProtocolError (wrong_choice) unless it is a list of integers."""
     if not isinstance(choice, list | tuple) or any(type(element) is not int for element in choice):
-        raise invalid_choice_error("a ballot on this question is a list of whole numbers, or abstain")
+        raise invalid_choice_error("a ballot on this question must be a list of whole numbers, or abstain")
     return tuple(choice)

@@ -35,7 +35,7 @@ def check_ranking(question: PollQuestion, choice: BallotChoice) -> None:
     """Raise ProtocolError (wrong_choice) unless the choice is a non-empty list of distinct option indexes."""
     options = parse_choice_list(choice)
     if not options or len(set(options)) != len(options) or min(options) < 0 or max(options) >= question.option_count:
-        raise invalid_choice_error("a ballot lists options, the best first and each once, or abstains")
+        raise invalid_choice_error("a ballot must rank options in order of preference without duplicates, or abstain")
 
 
 def count_stv(question: PollQuestion, ballots: Mapping[tuple[int, ...], int]) -> MethodResult:

@@ -26,7 +26,7 @@ def check_approval(question: PollQuestion, choice: BallotChoice) -> None:
     options = parse_choice_list(choice)
     if not options or list(options) != sorted(set(options)) or options[0] < 0 or options[-1] >= question.option_count:
         raise invalid_choice_error(
-            "a ballot lists the options that it approves of, each once and in their order, or abstains"
+            "a ballot must list the approved options in ascending order without duplicates, or abstain"
         )
 
 
@@ -34,7 +34,7 @@ def check_scores(question: PollQuestion, choice: BallotChoice) -> None:
     """Raise ProtocolError (wrong_choice) unless each option has one score from 0 to MAX_SCORE."""
     scores = parse_choice_list(choice)
     if len(scores) != question.option_count or min(scores) < 0 or max(scores) > MAX_SCORE:
-        raise invalid_choice_error(f"a ballot gives each option a score from 0 to {MAX_SCORE}, or abstains")
+        raise invalid_choice_error(f"a ballot must give each option a score from 0 to {MAX_SCORE}, or abstain")
 
 
 def count_approval(question: PollQuestion, ballot_counts: BallotCounts) -> MethodResult:

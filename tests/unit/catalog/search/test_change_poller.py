@@ -45,7 +45,7 @@ def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
     anna.publish_records([listing_record("c", "File")])
     store.write(drop_deltas)
     ((_, changed, _),) = store.read(poller.poll)
-    assert changed[LISTING].rewritten == [""], "the chunk is another"
+    assert changed[LISTING].rewritten == [""], "the chunk was rewritten"
     assert {name for name, change in changed.items() if change.is_reset} == {STOCK, PROFILE}
 
     store.write(lambda tables: tables.catalogs.clear_head(stream))
@@ -78,7 +78,7 @@ def test_large_import_is_indexed_incrementally(tmp_path: Path) -> None:
         ((stream, changed, seq),) = store.read(poller.poll)
         with patch.object(search_indexer.index, "remove_member", side_effect=AssertionError):
             search_indexer._apply_listing_change(stream, changed[LISTING], seq)
-        assert search_indexer.searchable_seq < seq, "not before it can be searched"
+        assert search_indexer.searchable_seq < seq, "progress must not advance before the commit"
         search_indexer._commit()
         for word in ("Hammer", "Chisel", "Saw"):
             assert search_indexer.search(word, 1, 0).total == list(titles.values()).count(word), word

@@ -98,13 +98,13 @@ def test_query_finds_intended_listing(shops: SearchHarness, text: str, expected:
 
 def test_phrase_requires_exact_word_order(shops: SearchHarness) -> None:
     assert not shops.search('"hexagon bolt"').is_partial_match
-    assert shops.search('"bolt hexagon"').is_partial_match, "nothing says so: these have some of the words"
+    assert shops.search('"bolt hexagon"').is_partial_match, "no listing has the phrase, so the query is relaxed"
     assert not shops.search("bolt hexagon").is_partial_match
 
 
 def test_unknown_attribute_filter_is_treated_as_text(shops: SearchHarness) -> None:
     assert shops.search_skus("hexagon:nut") == ["nut"]
-    assert shops.search_skus("colour:purple bolt") == [], "colours are known, purple is not among them"
+    assert shops.search_skus("colour:purple bolt") == [], "the attribute exists but has no such value"
 
 
 def test_query_is_relaxed_when_no_listing_has_all_words(shops: SearchHarness) -> None:
@@ -178,11 +178,11 @@ def test_hidden_sellers_are_excluded(shops: SearchHarness) -> None:
 
 def test_sort_by_price_and_unit_price(shops: SearchHarness) -> None:
     assert shops.search_skus(sort=SearchSort.PRICE) == ["spelt", "nut", "flour", "bolt"], (
-        "what has no price has no place"
+        "listings without a price are excluded"
     )
     assert shops.search_skus(sort=SearchSort.UNIT_PRICE, measure=BaseUnit.KILOGRAM) == ["flour", "spelt"]
     assert shops.search_skus("hexagon", sort=SearchSort.UNIT_PRICE) == ["bolt", "nut"], (
-        "most of this is sold by the piece"
+        "most matches are sold by the piece"
     )
 
 
@@ -199,7 +199,7 @@ def test_sort_by_distance_and_freshness(shops: SearchHarness) -> None:
     )
     near = SearchLocation(0, 0)
     by_distance = shops.search_skus(sort=SearchSort.DISTANCE, near=near)
-    assert (by_distance[0], set(by_distance[1:])) == ("c", {"bolt", "nut"}), "bert's place is not known"
+    assert (by_distance[0], set(by_distance[1:])) == ("c", {"bolt", "nut"}), "bert has no location"
     assert [shops.search_skus(sort=SearchSort.FRESHNESS)[place] for place in (5,)] == ["c"]
     assert set(shops.search_skus(sort=SearchSort.FRESHNESS)[:3]) == {"flour", "spelt", "plain"}
 
@@ -242,7 +242,7 @@ def test_grouping_can_be_restricted_or_disabled(shops: SearchHarness) -> None:
 def test_product_is_in_stock_if_any_seller_has_it(shops: SearchHarness) -> None:
     shops.add_listings("cora", {"c-1": {**BOLT, "title": "Sechskantschraube M8x40"}})
     shops.set_quantity("anna", "bolt", 0)
-    assert shops.search_skus("bolt", in_stock=True) == ["bolt"], "cora has it, under another title"
+    assert shops.search_skus("bolt", in_stock=True) == ["bolt"], "cora stocks it under another title"
     shops.set_quantity("cora", "c-1", 0)
     assert shops.search_skus("bolt", in_stock=True) == []
 
@@ -283,7 +283,7 @@ def test_pagination_returns_each_listing_once(many_shops: SearchHarness, sort: S
         sellers={make_member_id(f"seller {number}").hex(): SellerSignals(number, 10**8 * number) for number in range(7)}
     )
     if sort is SearchSort.UNIT_PRICE:
-        assert collect_pages(many_shops, "lamp", sort=sort) == [], "nobody has said how much is in a pack"
+        assert collect_pages(many_shops, "lamp", sort=sort) == [], "no listing has a pack size"
         return
     for limit in (7, 50):
         skus = collect_pages(many_shops, "lamp", sort=sort, limit=limit, grouping=ProductGrouping.NONE)
@@ -338,7 +338,7 @@ def test_cursor_survives_daily_seed_change(many_shops: SearchHarness) -> None:
 def test_invalid_cursor_is_rejected(shops: SearchHarness, cursor: str) -> None:
     with pytest.raises(InvalidInputError, match="next page"):
         shops.search("bolt", cursor=cursor)
-    assert shops.search_skus("bolt") == ["bolt"], "and the index is not thrown away for it"
+    assert shops.search_skus("bolt") == ["bolt"], "the index remains usable"
 
 
 WORDS = st.text(max_size=12) | st.sampled_from(
@@ -402,8 +402,8 @@ def test_facets_count_remaining_results(shops: SearchHarness) -> None:
     subcategory_counts = facet_counts(category=("Hardware", "Fasteners"))
     assert subcategory_counts["category"] == {"Hardware > Fasteners > Bolts": 1, "Hardware > Fasteners > Nuts": 1}
     brand_counts = facet_counts(brand="Ironside")
-    assert brand_counts["brand"] == {"IRONSIDE": 2, "Mühle": 2}, "a choice can be changed"
-    assert brand_counts["category"] == {"Hardware": 2}, "and narrows everything else"
+    assert brand_counts["brand"] == {"IRONSIDE": 2, "Mühle": 2}, "a facet ignores its own filter"
+    assert brand_counts["category"] == {"Hardware": 2}, "other facets apply the filter"
     assert shops.search(facets=False).facets == ()
 
 
@@ -413,12 +413,12 @@ def test_facets_count_remaining_results(shops: SearchHarness) -> None:
 def test_synonym_finds_listing(shops: SearchHarness) -> None:
     result = shops.search("spelt flour")
     assert [item.offer.sku for item in result.products] == ["spelt"]
-    assert not result.is_partial_match, "all that was asked for is there"
+    assert not result.is_partial_match, "all query words match through synonyms"
     assert shops.search_skus("Sechskantmuttern") == ["nut"]
 
 
 def test_quoted_phrase_is_not_expanded(shops: SearchHarness) -> None:
-    assert shops.search('"spelt flour"').is_partial_match, "nothing says so: these have some of the words"
+    assert shops.search('"spelt flour"').is_partial_match, "no listing has the phrase, so the query is relaxed"
 
 
 def test_synonyms_are_used_only_when_exact_matches_are_few(shops: SearchHarness) -> None:
@@ -428,7 +428,7 @@ def test_synonyms_are_used_only_when_exact_matches_are_few(shops: SearchHarness)
         "bert", {f"more{number}": f"Farine épeautre {number} du moulin" for number in range(SYNONYM_THRESHOLD)}
     )
     assert "spelt" not in shops.search_skus("farine épeautre")
-    assert shops.search_skus("farine épeautre", renamed=True) == ["spelt"], "who asks for other names alone gets them"
+    assert shops.search_skus("farine épeautre", renamed=True) == ["spelt"], "synonyms can be requested explicitly"
 
 
 def test_unmatched_qualifier_is_dropped_as_fallback(shops: SearchHarness) -> None:

@@ -493,7 +493,7 @@ def test_corruption_found_by_search_resets_index_on_reopen(tmp_path: Path, monke
 
     with monkeypatch.context() as patch:
         patch.setattr("coopnode.catalog.search.index.SearchExecutor", fail)
-        with pytest.raises(CorruptIndexError, match="built anew"):
+        with pytest.raises(CorruptIndexError, match="being rebuilt"):
             index.search("bolt")
     index.close()
     reopened = SearchIndex(tmp_path)

@@ -73,10 +73,10 @@ def count_after_restart(path: Path, store: Database) -> int:
 
 
 CHANGES = {
-    "a chunk is split": (CHUNK_ENTRIES, CHUNK_ENTRIES + 1),
-    "chunks are merged": (1_100, 200),
-    "some are added": (1_100, 1_140),
-    "a first chunk": (0, 100),
+    "chunk split": (CHUNK_ENTRIES, CHUNK_ENTRIES + 1),
+    "chunks merged": (1_100, 200),
+    "listings added": (1_100, 1_140),
+    "first chunk": (0, 100),
 }
 
 

@@ -194,7 +194,7 @@ async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, m
             if condition():
                 return
             await asyncio.sleep(0.01)
-        raise AssertionError("waited in vain")
+        raise AssertionError("timed out")
 
     def feed(news: PostCommit) -> int:
         (published,) = news.published
@@ -208,7 +208,7 @@ async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, m
     await wait_for(lambda: search_indexer.index.checkpoint == listing_seq)
     stock_seq = feed(publish_rows(anna, {b"flour": encode({"said_ms": 1, "quantity_milli": 5})}, STOCK))
     await wait_for(lambda: search_indexer.searchable_seq == stock_seq)
-    assert search_indexer.index.checkpoint == listing_seq, "whoever asks sees it at once, and nothing was written"
+    assert search_indexer.index.checkpoint == listing_seq, "the update is visible immediately, without a commit"
     listing_seq = feed(publish_rows(anna, {b"bread": encode_title("rye bread")}))
     await wait_for(lambda: search_indexer.index.checkpoint == listing_seq)
 
@@ -241,10 +241,12 @@ async def test_corrupt_index_is_rebuilt_while_running(anna: NodeContext, monkeyp
         return await asyncio.get_running_loop().run_in_executor(pool, function, *args)
 
     await search_indexer.start(on_writer)
-    await wait_until(lambda: search_indexer.searchable_seq > 0, "the first index")
+    await wait_until(lambda: search_indexer.searchable_seq > 0, "for the first index")
     broken = search_indexer.index
     broken.is_corrupt = True  # as a failed search would
-    await wait_until(lambda: search_indexer.index is not broken and search_indexer.searchable_seq > 0, "the second")
+    await wait_until(
+        lambda: search_indexer.index is not broken and search_indexer.searchable_seq > 0, "for the rebuilt index"
+    )
     assert search_skus(search_indexer, "flour") == ["a"]
     await search_indexer.stop()
     pool.shutdown()

@@ -90,7 +90,7 @@ def test_stale_snapshot_is_updated_from_deltas(shop: StockHarness) -> None:
 @pytest.mark.parametrize(
     "damage",
     [lambda _: b"", lambda data: data[:-8], lambda data: data[:40], lambda data: data[:-1] + bytes([data[-1] ^ 1])],
-    ids=["empty", "cut at a lot", "cut in the head", "one bit"],
+    ids=["empty", "truncated entries", "truncated header", "bit flip"],
 )
 def test_corrupt_snapshot_is_ignored(shop: StockHarness, damage: Callable[[bytes], bytes]) -> None:
     run_steps(shop.start_indexer().save_steps())
@@ -129,7 +129,7 @@ def test_snapshot_of_deleted_catalog_is_removed(shop: StockHarness) -> None:
 def test_snapshot_write_failure_is_only_logged(shop: StockHarness, caplog: pytest.LogCaptureFixture) -> None:
     shop.folder.touch()
     run_steps(shop.start_indexer().save_steps())
-    assert "the next start takes longer" in caplog.text
+    assert "the next start will be slower" in caplog.text
     assert shop.rescans_at_startup()
 
 

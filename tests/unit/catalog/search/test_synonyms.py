@@ -53,7 +53,7 @@ def test_longest_name_wins_and_compounds_are_split(text: str, parts: list[tuple[
 def test_ambiguous_word_matches_only_in_its_language() -> None:
     assert parse_concepts("pain", language="fr") == [("pain", {BREAD})]
     assert parse_concepts("pain", language="en") == parse_concepts("pain", language="") == [("pain", set())]
-    assert parse_concepts("pain") == [("pain", {BREAD})], "a person may speak any language"
+    assert parse_concepts("pain") == [("pain", {BREAD})], "a query without a language matches all languages"
 
 
 def test_narrower_concepts_are_transitive_and_one_way() -> None:
@@ -71,8 +71,8 @@ def test_qualities_in_one_group_are_mutually_exclusive() -> None:
     [
         ("bread | Brot", "3 languages"),
         ("bread | Brot | pain | a | b", "3 languages"),
-        ("bread | | pain", "one to 5 words"),
-        ("b c e f g h | Brot | pain", "one to 5 words"),
+        ("bread | | pain", "1 to 5 words"),
+        ("b c e f g h | Brot | pain", "1 to 5 words"),
         ("bread | Brot | pain | brioche", "brioche"),
     ],
 )

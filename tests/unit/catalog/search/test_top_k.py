@@ -61,10 +61,10 @@ def test_duplicate_listings_gain_no_exposure(shops: SearchHarness) -> None:
     for number in range(4):
         shops.add_listings(f"seller {number}", {"sku": "Blue reading lamp"})
     placements = count_top_placements(shops, "lamp", 60, 5)
-    assert set(placements.values()) == {60}, "everybody's first offer comes before anybody's second"
+    assert set(placements.values()) == {60}, "every seller's first offer precedes any second offer"
 
 
-@pytest.mark.parametrize("crowded", [False, True], ids=["many", "a part holds more than a round"])
+@pytest.mark.parametrize("crowded", [False, True], ids=["many", "bucket larger than a round"])
 def test_large_tie_groups_are_sampled_fairly(
     shops: SearchHarness, monkeypatch: pytest.MonkeyPatch, crowded: bool
 ) -> None:
@@ -85,7 +85,7 @@ def test_large_tie_groups_are_sampled_fairly(
             sellers[item.offer.member_id] += 1
     assert crowded or set(sellers.values()) == {60}
     assert sum(sellers.values()) == 60 * SELLERS
-    assert len(seen) > 300, "480 places, drawn from 1,536 listings"
+    assert len(seen) > 300, "480 results are drawn from 1,536 listings"
     cursor, shown = "", Counter[str]()
     while True:
         result = shops.search("lamp", grouping=ProductGrouping.NONE, limit=100, facets=False, cursor=cursor)
@@ -116,5 +116,5 @@ def test_seed_depends_on_block_day_and_normalized_query() -> None:
     }
     assert len(seeds) == 8
     assert ranking.derive_query_seed(5, "Lamp ") == ranking.derive_query_seed(5, "lamp"), (
-        "but not for every way of typing"
+        "case and whitespace do not affect the seed"
     )

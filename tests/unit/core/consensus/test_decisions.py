@@ -118,7 +118,7 @@ def test_node_with_old_key_halts(five_members: InMemoryCoop) -> None:
     five_members.start("bert")
     sync_all(five_members)
     assert five_members["bert"].phase is PublisherPhase.HALTED
-    with pytest.raises(NodeError, match="another key of this member"):
+    with pytest.raises(NodeError, match="different key on record for this member"):
         five_members.run_operation("bert", governance_operations.create_proposal, title="Mine!")
     run_poll(five_members, {"anna": "yes"})
     assert_chain_consistent(five_members)
@@ -133,13 +133,13 @@ def test_successful_appeal_voids_pending_expulsion(five_members: InMemoryCoop) -
     others = {name: "yes" for name in FIVE if name != "emil"}
     poll = run_poll(five_members, others, effect={"what": "expel", "member": emil.member_id.hex()})
     assert get_statuses(five_members, "emil") == {ACTIVE}
-    assert not get_coop_state(five_members).is_active(emil.member_id), "suspended until then"
+    assert not get_coop_state(five_members).is_active(emil.member_id), "suspended in the meantime"
     appeal = open_poll(
         five_members, "emil", title="I was ill", window_ms=30_000, effect={"what": "appeal", "poll": poll}
     )
     cast_ballots(five_members, appeal, **others)
     advance_time(five_members, 25)
-    assert get_statuses(five_members, "emil") == {ACTIVE}, "its time has come, and it waits"
+    assert get_statuses(five_members, "emil") == {ACTIVE}, "the expulsion is due but waits for the appeal"
     advance_time(five_members, 8)
     assert [get_poll(five_members, poll_id)["state"] for poll_id in (poll, appeal)] == ["void", "enacted"]
     assert get_coop_state(five_members).is_active(emil.member_id)

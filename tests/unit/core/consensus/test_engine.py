@@ -62,15 +62,15 @@ def test_node_can_create_only_one_coop(net: InMemoryCoop) -> None:
         0,
         membership.coop_id,
     )
-    with pytest.raises(NodeError, match="belongs to the co-op 'North' already"):
+    with pytest.raises(NodeError, match="already belongs to the co-op 'North'"):
         net.run_operation("anna", founding.create_coop, name="South")
 
 
 def test_coop_requires_a_name(net: InMemoryCoop) -> None:
     net.create_member("anna")
-    with pytest.raises(InvalidInputError, match="cannot be founded"):
+    with pytest.raises(InvalidInputError, match="Cannot create the co-op"):
         net.run_operation("anna", founding.create_coop, name="")
-    with pytest.raises(NodeError, match="belongs to no co-op yet"):
+    with pytest.raises(NodeError, match="does not belong to a co-op yet"):
         net.run_operation("anna", founding.create_invitation)
     net.run_operation("anna", founding.create_coop, name="North")
     assert net["anna"].phase is PublisherPhase.READY
@@ -148,7 +148,7 @@ def test_invitation_expires(net: InMemoryCoop) -> None:
     net.clock.tick(DAY_MINUTES + 10)
     net.create_member("bert")
     net.join("bert", text)
-    assert count_tellers(net, "anna") == 1, "the page would be dated after the last moment"
+    assert count_tellers(net, "anna") == 1, "the block would be dated after the expiry"
     text = net.create_invitation("anna", days=1)
     parsed = invitation.parse_invitation(text)
     application = net["bert"].context.write(lambda tables: net["bert"].context.create_application(tables, parsed))
@@ -298,7 +298,7 @@ def test_restarted_teller_signs_nothing_until_ready(net: InMemoryCoop) -> None:
     items = net["anna"].context.database.read(lambda tables: tables.gossip_items.list_by_kind(ItemKind.STATEMENT))
     net["bert"].ingest(ItemKind.STATEMENT, *(item.data for item in items))
     assert net["bert"].phase is PublisherPhase.WAITING
-    assert len(net.sent) == before, "it has the draft or could write it, and says nothing"
+    assert len(net.sent) == before, "it could propose or vote, but must stay silent"
     net.offline.discard("bert")
     connect_all(net)
     assert net["bert"].slot == 3

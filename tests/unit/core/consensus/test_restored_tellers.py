@@ -84,13 +84,13 @@ def test_restored_teller_votes_again_after_return_is_recorded(net: InMemoryCoop,
     restore_and_start(net, name)
     before = count_votes(net, name)
     net.connect(name, *others[:2])
-    assert count_votes(net, name) == before, "too few have answered"
+    assert count_votes(net, name) == before, "too few peers have responded"
     sync_all(net)
     advance_time(net, 2)
     [return_statement] = get_sent_statements(net, RETURN)
     assert return_statement.member_id == net[name].member_id
     assert get_coop_state(net).members[net[name].member_id].since_slot > state.slot
-    assert count_votes(net, name) == before, "nor does it vote on the page that says so"
+    assert count_votes(net, name) == before, "it does not vote on the block that records its return"
     open_poll(net, window_ms=HOUR_MS)
     advance_time(net, SLOT_TIMEOUT_MS // 1_000)
     assert count_votes(net, name) > before
@@ -191,19 +191,19 @@ def test_all_tellers_restored_at_once_recover(net: InMemoryCoop) -> None:
 def report_false_rollback(net: InMemoryCoop, names: Iterable[str], when: str) -> None:
     """Falsely tell each teller that its database was restored."""
     for name in names:
-        if when != "while it runs":
+        if when != "while running":
             net.stop(name)
             net.start(name)
         core, reporter = net[name].context, next(member for other, member in net.members.items() if other != name)
         core.write(core.publisher.report_data_loss, reporter.member_id, b"invented")
-        if when == "as it starts, and once more":
+        if when == "at startup, then restart":
             net.stop(name)
             net.start(name)
     sync_all(net)
     advance_time(net, 2)
 
 
-WHEN = ["while it runs", "as it starts", "as it starts, and once more"]
+WHEN = ["while running", "at startup", "at startup, then restart"]
 
 
 @pytest.mark.parametrize("when", WHEN)

@@ -50,7 +50,7 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
     sync_all(net)
     assert get_coop_state(net).members[net["bert"].member_id].epoch == EPOCHS_PER_KEY
     assert get_pending_kinds(net, "emil", "bert") == sorted([INVITATION, PROPOSAL, SECOND])
-    assert get_coop_state(net).attested, "a page has it, signed with the new key"
+    assert get_coop_state(net).attested, "the re-signed attestation is in a block"
     assert [
         proposal["title"] for proposal in net.run_operation("dora", governance_operations.list_proposals)["proposals"]
     ].count("Open on Mondays?") == 1
@@ -62,7 +62,7 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
     net.create_member("fred")
     net.join("fred", text)
     sync_all(net)
-    assert net["fred"].context.is_member, "the invitation that was handed out before still holds"
+    assert net["fred"].context.is_member, "the earlier invitation is still valid"
     advance_time(net, 9)
     assert_quiescent(net)
 

@@ -52,7 +52,7 @@ def test_progress_needs_exactly_a_quorum_of_tellers(net: InMemoryCoop, members: 
     net.offline = set(offline)
     poll = submit_proposal(net)
     advance_time(net, 10 * SLOT_S)
-    assert not is_open(net, poll), "one too many"
+    assert not is_open(net, poll), "one teller short of a quorum"
     net.offline.discard(offline[0])
     sync_all(net)
     advance_time(net, 40 * SLOT_S)
@@ -120,7 +120,7 @@ def test_only_partition_with_quorum_makes_progress(net: InMemoryCoop) -> None:
     polls = [submit_proposal(net, name) for name in ("anna", "cora", "emil")]
     advance_time(net, 20)
     assert not any(is_open(net, poll_id, name) for poll_id in polls for name in NAMES[:5]), (
-        "no part has a quorum of four"
+        "no partition has a quorum of four"
     )
     partition_network(net, "abcd", "e")
     net.offline = {"emil"}

@@ -154,7 +154,7 @@ def test_ballot_deferred_during_tally_counts_if_poll_reopens(five_members: InMem
     outcome = five_members.submit_items("dora", None, ItemKind.STATEMENT, late)[0]
     assert (outcome.status, outcome.reason) == (IngestStatus.DEFERRED, RejectionReason.BEING_COUNTED)
     advance_time(five_members, 2)
-    assert get_poll(five_members, poll)["state"] == "open", "two are no quorum of five: it is open once more"
+    assert get_poll(five_members, poll)["state"] == "open", "two of five miss the quorum, so the poll reopens"
     assert get_vote_counts(five_members, poll) == (2, 1, 0)
     advance_time(five_members, 5)
     assert count_archived_choices(five_members, poll) == {"yes": 2, "no": 1}
@@ -179,7 +179,7 @@ def test_late_change_of_result_extends_poll(five_members: InMemoryCoop) -> None:
     cast_ballots(five_members, poll, anna="yes", bert="yes", cora="no")
     advance_time(five_members, 4)
     assert get_coop_state(five_members).polls[bytes.fromhex(poll)].count_index == 1, (
-        "looked at two seconds before closing"
+        "preliminary tally two seconds before closing"
     )
     cast_ballots(five_members, poll, bert="no")
     advance_time(five_members, 2)

@@ -119,13 +119,13 @@ def test_future_head_is_deferred_until_its_time(net: InMemoryCoop, pair: tuple[M
     later, earlier = make_head(anna, limit_us + 2 * MINUTE_US), make_head(anna, limit_us + MINUTE_US)
     assert ingest_one(bert, HEAD, later) == (IngestStatus.DEFERRED, RejectionReason.FUTURE)
     assert ingest_one(bert, HEAD, earlier) == (IngestStatus.DEFERRED, RejectionReason.FUTURE)
-    assert bert.context.ingest.deferred_count == 1, "one a stream"
+    assert bert.context.ingest.deferred_count == 1, "one per stream"
     assert bert.context.write(bert.context.process_pending).items == []
     net.clock.tick(1.5)
     assert bert.context.write(bert.context.process_pending).items == []
     net.clock.tick(0.5)
     [item] = bert.context.write(bert.context.process_pending).items
-    assert item.data == later, "of two the later one has waited"
+    assert item.data == later, "the later of the two is kept"
     assert bert.context.ingest.deferred_count == 0
 
 
@@ -157,7 +157,7 @@ def test_unknown_author_is_deferred_until_admitted(net: InMemoryCoop, pair: tupl
     assert ingest_one(bert, HEAD, corrupt_signature(make_head(cora, 1))) == (
         IngestStatus.DEFERRED,
         RejectionReason.UNKNOWN_AUTHOR,
-    ), "nobody can tell yet"
+    ), "the signature cannot be checked yet"
     assert (bert.frontier, bert.context.ingest.deferred_count) == (frontier_before, 4)
     net.offline.clear()
     net.connect("bert")
@@ -165,7 +165,7 @@ def test_unknown_author_is_deferred_until_admitted(net: InMemoryCoop, pair: tupl
     assert bert.context.require_membership().roster.is_member(cora.member_id)
     stored = get_stored_head(bert, cora)
     assert stored is not None
-    assert stored.signed.to_bytes() == new, "a forged head has not pushed the real one out"
+    assert stored.signed.to_bytes() == new, "a forged head must not displace the real one"
     assert bert.context.database.read(lambda tables: tables.gossip_items.contains(get_object_id(statement)))
     assert bert.context.ingest.deferred_count == 0
     assert bert.get_rejections() == {"bad_signature": 1}
@@ -184,7 +184,7 @@ def test_deferred_queue_is_bounded_and_evicts_oldest(
     assert bert.context.ingest.deferred_count == 3
     assert list(bert.context.ingest.snapshot()[1].values()) == payloads[2:]
     assert ingest_one(bert, STATEMENT, payloads[4])[0] is IngestStatus.DEFERRED
-    assert bert.context.ingest.deferred_count == 3, "the same again takes no room"
+    assert bert.context.ingest.deferred_count == 3, "a duplicate takes no extra space"
 
 
 def test_deferred_item_is_counted_once(net: InMemoryCoop, pair: tuple[MemberNode, MemberNode]) -> None:
@@ -265,7 +265,7 @@ def test_two_lowest_conflicting_heads_are_kept_in_any_order(
     assert get_stored_heads(bert, anna) == payloads[:2]
     stored = get_stored_head(bert, anna)
     assert stored is not None
-    assert stored.signed.to_bytes() == payloads[0], "the lower id holds"
+    assert stored.signed.to_bytes() == payloads[0], "the lowest ID wins"
     pairs = bert.context.database.read(lambda tables: tables.gossip_items.list_evidence())
     assert pairs
     assert all({*evidence} <= {*payloads} for evidence in pairs)
@@ -281,7 +281,7 @@ def test_equivocation_is_relayed_and_resolved_by_later_head(pair: tuple[MemberNo
     [outcome] = bert.ingest(HEAD, payloads[1])
     assert (outcome.status, outcome.reason) == (IngestStatus.ACCEPTED, RejectionReason.EQUIVOCATION)
     assert outcome.item is not None
-    assert outcome.item.data == payloads[1], "peers get the second word too"
+    assert outcome.item.data == payloads[1], "the conflicting head is relayed too"
     later = make_head(anna, 8)
     assert ingest_one(bert, HEAD, later) == (IngestStatus.ACCEPTED, None)
     assert get_stored_heads(bert, anna) == [later]
@@ -436,10 +436,12 @@ def test_key_rotation_invalidates_items_signed_with_wrong_key(
     good, ahead = make_head(anna, 1), make_head(anna, 2, epoch=3)
     assert ingest_one(bert, HEAD, good)[0] is IngestStatus.ACCEPTED
     assert ingest_one(bert, STATEMENT, sign_contact(anna, "of epoch 3", epoch=3))[0] is IngestStatus.ACCEPTED
-    assert ingest_one(bert, HEAD, ahead)[0] is IngestStatus.ACCEPTED, "until the new key is known the old one passes"
+    assert ingest_one(bert, HEAD, ahead)[0] is IngestStatus.ACCEPTED, (
+        "the old key is accepted until the rotation is known"
+    )
     [outcome] = bert.ingest(IDENTITY, new.identity_log[-1])
     assert (outcome.status, outcome.identity_changed) == (IngestStatus.ACCEPTED, anna.member_id)
-    assert get_stored_head(bert, anna) is None, "a stolen old key cannot pass the epoch of its successor"
+    assert get_stored_head(bert, anna) is None, "a stolen old key cannot sign in its successor's epoch"
     remaining = bert.context.database.read(
         lambda tables: [item.data for item in tables.gossip_items.list_by_kind(STATEMENT, anna.member_id)]
     )
@@ -448,7 +450,7 @@ def test_key_rotation_invalidates_items_signed_with_wrong_key(
         assert ingest_one(bert, kind, data) == (IngestStatus.REJECTED, RejectionReason.BAD_SIGNATURE)
     early = make_head(anna, 9, epoch=2, seed=new.signing_seed)
     assert ingest_one(bert, HEAD, early) == (IngestStatus.REJECTED, RejectionReason.BAD_SIGNATURE), (
-        "nor can the new one rewrite the past"
+        "the new key cannot sign for past epochs"
     )
     assert ingest_one(bert, HEAD, make_head(anna, 1, epoch=2)) == (IngestStatus.ACCEPTED, None)
     assert ingest_one(bert, HEAD, make_head(anna, 1, epoch=3, seed=new.signing_seed)) == (IngestStatus.ACCEPTED, None)
@@ -465,7 +467,7 @@ def test_key_rotation_keeps_earlier_epoch_head_and_rejects_later(
     assert bert.ingest(IDENTITY, new.identity_log[-1])[0].status is IngestStatus.ACCEPTED
     stream_state = bert.context.database.read(lambda tables: tables.catalogs.get_stream(anna.stream))
     assert stream_state is not None
-    assert stream_state.head is not None, "epoch 0 is still the old key's"
+    assert stream_state.head is not None, "epoch 0 still belongs to the old key"
     stolen = make_head(anna, 60, epoch=1)
     assert ingest_one(bert, HEAD, stolen) == (IngestStatus.REJECTED, RejectionReason.BAD_SIGNATURE)
 
@@ -491,7 +493,9 @@ def test_identity_statements_are_validated(net: InMemoryCoop, pair: tuple[Member
     bert.context.write(bert.context.process_pending)
     member_identity = bert.context.require_membership().get_identity(anna.member_id)
     assert member_identity is not None
-    assert member_identity.current.statement_id == get_object_id(third.identity_log[-1]), "what waited has followed"
+    assert member_identity.current.statement_id == get_object_id(third.identity_log[-1]), (
+        "the deferred statement was applied"
+    )
 
 
 def test_full_identity_log_still_accepts_recovery_key(
@@ -511,7 +515,7 @@ def test_full_identity_log_still_accepts_recovery_key(
     assert member_identity is not None
     assert member_identity.current.statement_id == get_object_id(saved.identity_log[-1])
     assert ingest_one(bert, IDENTITY, again.identity_log[-1]) == (IngestStatus.REJECTED, RejectionReason.QUOTA), (
-        "nor can paper fill it without end"
+        "recovery statements are limited too"
     )
     later = keystore.rotate_keys(saved, 2, net.fresh_random_bytes, None).identity_log[-1]
     assert ingest_one(bert, IDENTITY, later) == (IngestStatus.REJECTED, RejectionReason.QUOTA)
@@ -528,8 +532,8 @@ def test_conflicting_rotations_freeze_the_identity(net: InMemoryCoop, pair: tupl
     late = make_head(anna, 1, epoch=1, seed=rivals[0].signing_seed)
     forged = make_head(anna, 2, epoch=1, seed=bytes(32))
     assert ingest_one(bert, HEAD, forged) == (IngestStatus.DEFERRED, RejectionReason.IDENTITY_FROZEN), (
-        "nobody can say yet whose key is right"
+        "the valid key is not known yet"
     )
     assert ingest_one(bert, HEAD, late) == (IngestStatus.DEFERRED, RejectionReason.IDENTITY_FROZEN)
-    assert bert.context.ingest.deferred_count == 2, "so the later one does not take the place of the other"
+    assert bert.context.ingest.deferred_count == 2, "the later head must not replace the other"
     assert ingest_one(bert, HEAD, make_head(anna, 1)) == (IngestStatus.ACCEPTED, None)

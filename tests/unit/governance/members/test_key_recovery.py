@@ -78,8 +78,8 @@ def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) ->
     assert five_members.run_operation("new", keys.show_key)["line"] == result["line"]
     poll = propose_rekey(five_members, result["line"])
     view = get_poll(five_members, poll)
-    assert view["effect"]["text"] == f"gives anna a new key, number {result['check']}"
-    with pytest.raises(NodeError, match="have not voted for your new key yet"):
+    assert view["effect"]["text"] == f"gives anna a new key with fingerprint {result['check']}"
+    with pytest.raises(NodeError, match="have not approved your new key yet"):
         five_members.run_operation("new", governance_operations.create_proposal, title="Let me in")
     assert approve_poll(five_members, poll, "bert", "cora", "dora", "emil") == "enacted"
     assert (new.context.is_member, new.phase) == (True, PublisherPhase.READY)
@@ -100,19 +100,19 @@ def test_owner_is_warned_of_takeover_and_voids_it_by_rotating(five_members: InMe
     anna = five_members["anna"].member_id
     result = start_recovery(five_members, "thief", anna)
     poll = propose_rekey(five_members, result["line"])
-    assert "SOMEBODY ASKS FOR YOUR MEMBERSHIP" in get_alert_text(five_members, "anna")
-    assert get_alert_text(five_members, "bert") == "", "it is Anna's affair"
+    assert "POSSIBLE TAKEOVER OF YOUR MEMBERSHIP" in get_alert_text(five_members, "anna")
+    assert get_alert_text(five_members, "bert") == "", "only anna is alerted"
     cast_ballots(five_members, poll, bert="yes", cora="yes", dora="yes", emil="yes")
     five_members.run_operation("anna", keys.rotate_keys)
     advance_time(five_members, 1)
-    assert get_alert_text(five_members, "anna") == "", "the proposal can do no harm any more"
+    assert get_alert_text(five_members, "anna") == "", "the proposal is now harmless"
     advance_time(five_members)
     five_members.offline.clear()
     sync_all(five_members)
     assert get_poll(five_members, poll)["state"] == "void"
     assert not five_members["thief"].context.is_member
     assert five_members.run_operation("thief", keys.show_key)["state"] == "replaced"
-    with pytest.raises(InvalidInputError, match="goes on after none that the co-op has on record"):
+    with pytest.raises(InvalidInputError, match="does not match any identity on the co-op's roster"):
         propose_rekey(five_members, result["line"])
 
 
@@ -129,8 +129,8 @@ def create_key_conflict(net: InMemoryCoop) -> None:
 
 def test_vote_resolves_conflicting_rotations(five_members: InMemoryCoop) -> None:
     create_key_conflict(five_members)
-    assert "contradict each other" in get_alert_text(five_members, "anna")
-    with pytest.raises(NodeError, match="another one would not help"):
+    assert "conflicting key rotations" in get_alert_text(five_members, "anna")
+    with pytest.raises(NodeError, match="a normal rotation cannot resolve"):
         five_members.run_operation("anna", keys.rotate_keys)
     view = five_members.run_operation("anna", keys.show_key)
     assert view["state"] == "contested"
@@ -162,9 +162,9 @@ def test_recovery_key_resolves_conflict_without_vote(net: InMemoryCoop) -> None:
 
 
 def test_invalid_recovery_request_gives_clear_error(five_members: InMemoryCoop) -> None:
-    with pytest.raises(NotFoundError, match="Nobody is called"):
+    with pytest.raises(NotFoundError, match="No member is named"):
         start_recovery(five_members, "new", bytes(20))
-    with pytest.raises(NodeError, match="not a whole line for a new key"):
+    with pytest.raises(NodeError, match="key claim is invalid or incomplete"):
         propose_rekey(five_members, "coopnode-key:abc")
 
 

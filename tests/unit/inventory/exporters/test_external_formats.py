@@ -56,7 +56,7 @@ def export_text(format_name: str, products: list[ImportedListing] = PRODUCTS) ->
 @pytest.fixture(scope="module")
 def schema(tmp_path_factory: pytest.TempPathFactory) -> etree.XMLSchema:
     if not SCHEMAS.exists():
-        pytest.skip("shared: the schemas of UBL 2.1 are not beside the repository")
+        pytest.skip("shared: UBL 2.1 schemas are not available")
     directory = tmp_path_factory.mktemp("ubl")
     with tarfile.open(SCHEMAS) as archive:
         archive.extractall(directory, filter="data")
@@ -72,7 +72,7 @@ def test_ubl_catalog_is_valid_against_schema(schema: etree.XMLSchema) -> None:
 
 
 def test_empty_ubl_catalog_is_rejected() -> None:
-    with pytest.raises(InvalidInputError, match="no article yet"):
+    with pytest.raises(InvalidInputError, match="needs at least one product"):
         export_text("ubl", [])
 
 
@@ -145,5 +145,5 @@ def test_format_is_chosen_by_file_extension(file: str, format_name: str) -> None
 
 
 def test_unknown_extension_requires_explicit_format() -> None:
-    with pytest.raises(InvalidInputError, match=r"Name a format.*csv \(.csv\)"):
+    with pytest.raises(InvalidInputError, match=r"Specify a format.*csv \(.csv\)"):
         select_export_format("auto", Path("stock"))

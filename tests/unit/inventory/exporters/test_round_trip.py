@@ -163,12 +163,12 @@ def test_invalid_ndjson_line_is_reported(tmp_path: Path, line: str) -> None:
     path.write_text(f'{{"sku": "B2", "listing": {{"title": "Flour"}}}}\n{line}\n', "utf-8")
     good, bad = read_listings(path)
     assert isinstance(good, ImportedListing)
-    assert "row 2: is not an article as JSON" in str(bad)
+    assert "row 2: is not a valid JSON listing" in str(bad)
 
 
 def test_invalid_listing_is_reported(tmp_path: Path) -> None:
     path = tmp_path / "stock.ndjson"
     path.write_text('{"sku": "A1", "listing": {"title": "Bread", "price_minor": 420}}\n', "utf-8")
     (bad,) = read_listings(path)
-    assert "'price_minor' and 'currency' go together" in str(bad)
+    assert "'price_minor' and 'currency' must be set together" in str(bad)
     assert records.LISTING == "listing"

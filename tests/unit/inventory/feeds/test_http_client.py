@@ -62,8 +62,11 @@ async def test_busy_source_is_retried_and_failure_reported(member: FeedHarness) 
         assert (await member.run_feed()).new == 3
         assert member.waited_s == [7, 4]
         run = await member.run_feed()
-    assert (run.outcome, run.trouble) == (FeedRunStatus.FAILED, "There is nothing at this address: check it.")
-    assert (await member.run_feed()).trouble.startswith("The other side does not answer")
+    assert (run.outcome, run.trouble) == (
+        FeedRunStatus.FAILED,
+        "Nothing was found at this URL. Check that it is correct.",
+    )
+    assert (await member.run_feed()).trouble.startswith("The source is not responding")
     assert len(member.waited_s) == 2 + requests.MAX_ATTEMPTS - 1
     assert len(member.stock()) == 3
 
@@ -115,7 +118,7 @@ async def test_credentials_are_bound_to_their_feed(member: FeedHarness) -> None:
             tables.connection.execute("UPDATE feed SET secret = (SELECT secret FROM feed WHERE name = 'till')")
 
         await member.write(steal)
-        assert "enter them again" in (await member.run_feed("thief")).trouble
+        assert "Enter them again" in (await member.run_feed("thief")).trouble
 
 
 async def test_size_redirect_and_page_limits_are_enforced(member: FeedHarness, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -127,16 +130,16 @@ async def test_size_redirect_and_page_limits_are_enforced(member: FeedHarness, m
     monkeypatch.setattr(http_client, "MAX_FILE_BYTES", 1_000)
     async with serve_http(shop) as url:
         member.add_feed(f"{url}/stock.csv")
-        assert "something is wrong there" in (await member.run_feed()).trouble
+        assert "MiB in one response" in (await member.run_feed()).trouble
         member.add_feed(f"{url}/circle", name="circle")
-        assert "never ends" in (await member.run_feed("circle")).trouble
+        assert "redirects too many times" in (await member.run_feed("circle")).trouble
 
     def endless() -> ConnectorSteps:
         while True:
             yield FeedDelay(0)
 
     monkeypatch.setattr(http_client, "MAX_STEPS", 10)
-    with pytest.raises(FeedSourceError, match="no end of pages"):
+    with pytest.raises(FeedSourceError, match="too many pages"):
         await FeedHttpClient().run_connector(endless(), None)  # type: ignore[arg-type]
 
 
@@ -147,7 +150,7 @@ def test_non_idempotent_request_is_not_retried() -> None:
 
     conversation = with_retries(single_request())
     assert isinstance(next(conversation), FeedRequest)
-    with pytest.raises(FeedSourceError, match="does not answer"):
+    with pytest.raises(FeedSourceError, match="is not responding"):
         conversation.send(FeedResponse(requests.NO_RESPONSE))
 
 
@@ -173,9 +176,9 @@ async def test_feed_added_in_browser_cannot_reach_private_network(
         for name, address in (("number", url), ("name", url.replace("127.0.0.1", "localhost"))):
             member.add_feed(f"{address}/stock.csv", name=name, near=False)
             run = await member.run_feed(name)
-            assert ("leads into the network of your node" in run.trouble) is is_protected
+            assert ("points to your node's private network" in run.trouble) is is_protected
     assert bool(member.stock()) is not is_protected
-    with pytest.raises(InvalidInputError, match="Files are added on the machine"):
+    with pytest.raises(InvalidInputError, match="File feeds must be added on your node's machine"):
         member.add_feed("/etc/passwd", name="file", near=False)
 
 
@@ -195,7 +198,7 @@ async def test_public_url_cannot_redirect_to_private_network(
                 http_client, "classify_url", lambda _: AddressKind.PUBLIC
             )  # Treat the local server as a public host.
             member.add_feed(f"{url}/stock.csv")
-            assert "leads into the network of your node" in (await member.run_feed()).trouble
+            assert "points to your node's private network" in (await member.run_feed()).trouble
 
 
 @pytest.mark.parametrize(
@@ -226,6 +229,6 @@ async def test_stalled_source_times_out(member: FeedHarness, monkeypatch: pytest
     async with serve_http(shop) as url:
         for name in ("never", "half"):
             member.add_feed(f"{url}/{name}.csv", name=name)
-            assert "does not answer" in (await member.run_feed(name)).trouble
+            assert "is not responding" in (await member.run_feed(name)).trouble
         finished.set()
     assert member.stock() == {}

@@ -96,7 +96,7 @@ async def test_client_credentials_are_exchanged_for_token(member: FeedHarness) -
         assert (await member.run_feed("app")).new == 5
         for name, secret in (("old", "shpat_wrong"), ("other", "client-id:wrong")):
             member.add_feed(url, name=name, kind="shopify", secret=secret)
-            assert "enter them again" in (await member.run_feed(name)).trouble
+            assert "Enter them again" in (await member.run_feed(name)).trouble
 
 
 async def test_sale_is_deducted_from_correct_location(member: FeedHarness) -> None:
@@ -108,7 +108,7 @@ async def test_sale_is_deducted_from_correct_location(member: FeedHarness) -> No
         assert await member.sell("S4", 1) == "3"
         assert await member.sell("S5", 1) == ""
         assert await member.sell("S4", 1, "south") == "waits"
-        assert "no stock of this at the place 'south'" in member.last_sale("S4").last_error
+        assert "does not stock this product at location 'south'" in member.last_sale("S4").last_error
         shop.can_write = False
         assert await member.sell("S4", 1) == "waits"
         assert "write_inventory" in member.last_sale("S4").last_error
@@ -154,4 +154,4 @@ async def test_unexpected_response_is_logged(member: FeedHarness) -> None:
     async with serve_http(handle) as url:
         member.add_feed(url, name="shop", kind="shopify", secret="shpat_1")
         await member.run_feed("shop")
-    assert "in a form that is not known here" in member.run_log("shop")[0]["trouble"]
+    assert "sent an unexpected response" in member.run_log("shop")[0]["trouble"]

@@ -105,7 +105,7 @@ async def test_broken_export_requires_confirmation(member: FeedHarness, case: st
     assert run.trouble.endswith(".")
     assert member.stock() == before
     (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
-    assert note.startswith(f"The feed till has stopped and asks: {run.trouble}")
+    assert note.startswith(f"Feed till is paused and needs confirmation: {run.trouble}")
     assert "coopnode feed accept till" in note
 
 
@@ -141,7 +141,7 @@ async def test_nothing_is_removed_after_invalid_rows(member: FeedHarness) -> Non
     run = await member.run_feed()
     assert (run.outcome, run.bad, run.gone) == (FeedRunStatus.UNCHANGED, 1, 0)
     assert "row 10: " in run.bad_rows[0]
-    assert "mend them in the source" in run.trouble
+    assert "Correct them in the source" in run.trouble
     assert len(member.stock()) == 10
 
 
@@ -216,7 +216,7 @@ async def test_failures_back_off_exponentially(member: FeedHarness) -> None:
     assert waits == [MINUTE_S, 2 * MINUTE_S, 4 * MINUTE_S, 8 * MINUTE_S]
     assert len(member.run_log()) == 1  # Identical failures share one log entry.
     (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
-    assert note == f"The feed till does not work: There is no file {path}: check its name and folder."
+    assert note == f"Feed till is failing: File {path} does not exist. Check the path."
     path.write_text("sku,title\nA,Bread\n", "utf-8")
     assert (await member.run_feed()).outcome is FeedRunStatus.PUBLISHED
     assert member.context.database.read(founding.show_status, member.context)[0]["notes"] == []
@@ -247,16 +247,16 @@ async def test_feed_run_and_import_are_mutually_exclusive(member: FeedHarness) -
 @pytest.mark.parametrize(
     ("name", "address", "options", "message"),
     [
-        ("Till 1", "/x", {}, "cannot be the name of a feed"),
-        ("till", "stock.csv", {}, "Write the whole path"),
-        ("till", "/x", {"kind": "sap"}, "not a kind of feed"),
+        ("Till 1", "/x", {}, "is not a valid feed name"),
+        ("till", "stock.csv", {}, "Use an absolute path"),
+        ("till", "/x", {"kind": "sap"}, "Unknown feed kind"),
         ("till", "/x", {"missing": "burn"}, "remove, sold-out, keep"),
         ("till", "/x", {"currency": "euro"}, "not a currency code"),
-        ("till", "https://x.example", {"every_s": 5}, "every 60 to"),
-        ("till", "ftp://x.example", {"kind": "url"}, "as a browser shows it"),
-        ("till", "https://me:pass@x.example", {}, "Leave name and password out"),
-        ("till", "http://x.example", {"secret": "a:b"}, "anybody can read the credentials"),
-        ("till", "https://x.example", {"secret": "a\nb"}, "copy them again"),
+        ("till", "https://x.example", {"every_s": 5}, "must be 60 to"),
+        ("till", "ftp://x.example", {"kind": "url"}, "Enter the URL of the shop or file"),
+        ("till", "https://me:pass@x.example", {}, "Remove the user name and password"),
+        ("till", "http://x.example", {"secret": "a:b"}, "the credentials can be intercepted"),
+        ("till", "https://x.example", {"secret": "a\nb"}, "Copy them again"),
     ],
 )
 def test_invalid_feed_settings_are_rejected(
@@ -337,7 +337,7 @@ async def test_confirmation_stays_pending_while_source_is_unchanged(member: Feed
         for _ in range(3):
             await member.tick(1_000)
             (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
-            assert "9 of 10 articles are missing at once." in note
+            assert "9 of 10 products have disappeared at once." in note
     assert [run["outcome"] for run in member.run_log()] == ["asks", "done"]
 
 
@@ -348,7 +348,7 @@ async def test_feed_removed_during_run_changes_nothing(member: FeedHarness) -> N
 
     async with serve_http(shop) as url:
         member.add_feed(f"{url}/stock.csv")
-        assert "removed while it was read" in (await member.run_feed()).trouble
+        assert "removed during the run" in (await member.run_feed()).trouble
     assert member.stock() == {}
     member.add_feed(member.write_csv(*make_rows(3)), name="other")
     assert (await member.run_feed("other")).new == 3

@@ -122,11 +122,11 @@ async def test_wrong_keys_are_reported_and_product_scope_suffices(member: FeedHa
     shop.exposes_settings = False
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="wrong", kind="woocommerce", secret="ck:wrong")
-        assert "enter them again" in (await member.run_feed("wrong")).trouble
+        assert "Enter them again" in (await member.run_feed("wrong")).trouble
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS, currency="CHF")
         assert (await member.run_feed("shop")).new == 4
         member.add_feed(f"{url}/elsewhere", name="lost", kind="woocommerce", secret=KEYS)
-        assert "check" in (await member.run_feed("lost")).trouble
+        assert "Check" in (await member.run_feed("lost")).trouble
 
 
 async def test_sale_is_deducted_from_shop_stock(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -142,7 +142,7 @@ async def test_sale_is_deducted_from_shop_stock(member: FeedHarness, shop: FakeW
     member.add_feed(member.write_csv("x,X,1.00,1"))
     await member.run_feed()
     assert await member.sell("x", 1) == "given-up"
-    assert "A file takes nothing back" in member.last_sale("x").last_error
+    assert "Sales cannot be written back to a file" in member.last_sale("x").last_error
 
 
 async def test_sale_write_back_is_idempotent(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -183,7 +183,7 @@ async def test_concurrent_sale_in_shop_is_not_lost(
         await member.run_feed("shop")
         shop.concurrent_sales = 1 if takes_differences else 0
         assert await member.sell("HOOD-B", 1) == ("1" if takes_differences else "2")
-        assert ("at the same moment" in member.last_sale("HOOD-B").last_error) is takes_differences
+        assert ("at the same time" in member.last_sale("HOOD-B").last_error) is takes_differences
 
 
 async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -206,7 +206,7 @@ async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: Fake
         for _ in range(9):
             await member.tick(5 * 60)
         *_, note = member.context.database.read(founding.show_status, member.context)[0]["notes"]
-        assert note.startswith("shop does not know yet of 2 sales made here: The other side has refused")
+        assert note.startswith("shop has not been notified of 2 sales made here: The source returned HTTP status")
         is_open = True
         await member.tick(60 * 60)
         assert shop.variations[1][0]["stock_quantity"] == 2
@@ -271,7 +271,7 @@ async def test_only_full_run_requires_confirmation(member: FeedHarness, shop: Fa
         for _ in range(9):
             run = await member.run_scheduled("shop")
             assert (run.is_part, run.outcome) == (False, FeedRunStatus.NEEDS_CONFIRMATION)
-            assert "prices have fallen" in run.trouble
+            assert "prices have dropped" in run.trouble
 
 
 async def test_full_run_follows_failure(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -297,7 +297,7 @@ async def test_invalid_product_stays_in_log_until_fixed(member: FeedHarness, sho
             run = await member.run_scheduled("shop")
             assert (run.is_part, run.bad_rows) == (True, ["product 4: has no title"])
         assert set(member.stock()) == {"HOOD-B", "woo-3", "W4"}  # The invalid product is kept and the draft is removed.
-        shop.update_product(shop.products[1], name="Mended")
+        shop.update_product(shop.products[1], name="Fixed")
         assert (await member.run_scheduled("shop")).bad_rows == []
 
 
@@ -309,7 +309,7 @@ async def test_duplicate_sku_triggers_full_run(member: FeedHarness, shop: FakeWo
         shop.update_product(shop.products[5], sku="W4")  # Two products now have the SKU W4.
         run = await member.run_scheduled("shop")
         assert not run.is_part
-        assert run.bad_rows == ["product 8: the sku 'W4' is already that of product 4"]
+        assert run.bad_rows == ["product 8: SKU 'W4' is already used by product 4"]
 
 
 @pytest.mark.parametrize("older", [True, False])
@@ -324,7 +324,7 @@ async def test_shop_without_variations_endpoint_always_gets_full_run(
 
 async def test_unreachable_shop_is_retried(member: FeedHarness) -> None:
     member.add_feed("http://127.0.0.1:9", name="shop", kind="woocommerce", secret=KEYS)
-    assert "does not answer" in (await member.run_feed("shop")).trouble
+    assert "is not responding" in (await member.run_feed("shop")).trouble
     assert len(member.waited_s) == requests.MAX_ATTEMPTS - 1
 
 
@@ -371,7 +371,7 @@ async def test_keys_go_in_query_if_auth_header_is_stripped(member: FeedHarness) 
         assert (await member.run_feed("shop")).new == 2
         assert await member.sell("W1", 1) == "4"
         member.add_feed(url, name="wrong", kind="woocommerce", secret="ck_other:cs_other")
-        assert "enter them again" in (await member.run_feed("wrong")).trouble
+        assert "Enter them again" in (await member.run_feed("wrong")).trouble
 
 
 @pytest.mark.parametrize(

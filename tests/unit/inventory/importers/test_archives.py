@@ -79,23 +79,23 @@ def test_gzip_is_imported_unless_truncated(work_dir: Path) -> None:
     path.write_bytes(gzip.compress(TABLE.encode()))
     assert len(list(read_listings(path))) == 1
     path.write_bytes(gzip.compress(TABLE.encode())[:-12])
-    with pytest.raises(UnreadableFileError, match="is damaged: get it again"):
+    with pytest.raises(UnreadableFileError, match="is damaged. Download or export it again"):
         read_listings(path)
 
 
 def test_ambiguous_or_unsupported_archive_is_rejected(work_dir: Path) -> None:
-    with pytest.raises(UnreadableFileError, match=r"several files in it \(a.csv, b.csv\)"):
+    with pytest.raises(UnreadableFileError, match=r"contains several files \(a.csv, b.csv\)"):
         read_listings(write_zip(work_dir, a_csv=TABLE, b_csv=TABLE))
-    with pytest.raises(UnreadableFileError, match=r"several files in it \(a.csv, b.xml\)"):
+    with pytest.raises(UnreadableFileError, match=r"contains several files \(a.csv, b.xml\)"):
         read_listings(write_zip(work_dir, a_csv=TABLE, b_xml="<rss><channel><item/></channel></rss>"))
-    with pytest.raises(UnreadableFileError, match="There is no table"):
+    with pytest.raises(UnreadableFileError, match="contains no table"):
         read_listings(write_zip(work_dir, photo_jpg="x"))
     with pytest.raises(UnreadableFileError, match="text document"):
         read_listings(write_zip(work_dir, word__document_xml="<x/>"))
     inner = io.BytesIO()
     with zipfile.ZipFile(inner, "w") as archive:
         archive.writestr("stock.csv", TABLE)
-    with pytest.raises(UnreadableFileError, match="an archive within an archive"):
+    with pytest.raises(UnreadableFileError, match="is a nested archive"):
         read_listings(write_zip(work_dir, inner_zip=inner.getvalue()))
     gc.collect()
     assert list((work_dir / "temporary").iterdir()) == []
@@ -106,7 +106,7 @@ def test_zip_bomb_is_rejected(work_dir: Path, monkeypatch: pytest.MonkeyPatch) -
     assert path.stat().st_size < 1_000
     assert len(list(read_listings(path))) == 2  # Control: succeeds under the default limit.
     monkeypatch.setattr(archives, "MAX_UNPACKED_BYTES", 50_000)
-    with pytest.raises(UnreadableFileError, match="too large to be unpacked"):
+    with pytest.raises(UnreadableFileError, match="too large to extract"):
         read_listings(path)
     gc.collect()
     assert list((work_dir / "temporary").iterdir()) == []
@@ -116,7 +116,7 @@ def test_zip_bomb_is_rejected(work_dir: Path, monkeypatch: pytest.MonkeyPatch) -
 def test_non_streamable_compression_is_rejected(work_dir: Path, method: int) -> None:
     with zipfile.ZipFile(work_dir / "export.zip", "w", method) as archive:
         archive.writestr("stock.csv", TABLE)
-    with pytest.raises(UnreadableFileError, match="packed in an unusual way"):
+    with pytest.raises(UnreadableFileError, match="unsupported compression method"):
         read_listings(work_dir / "export.zip")
 
 

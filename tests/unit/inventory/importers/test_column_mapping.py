@@ -77,7 +77,7 @@ def test_cell_values_override_implausible_header(tmp_path: Path) -> None:
 
 
 def test_suggested_mapping_is_not_applied_automatically() -> None:
-    with pytest.raises(UnreadableFileError, match="Say which column is what"):
+    with pytest.raises(UnreadableFileError, match="Map the columns"):
         read_listings(POS_EXPORT)
 
 
@@ -104,9 +104,9 @@ def test_missing_sku_is_derived_from_title() -> None:
 @pytest.mark.parametrize(
     ("mapping", "message"),
     [
-        ({"a": "sku"}, "one column must be the name of the article"),
-        ({"a": "title", "b": "price", "c": "price"}, "two columns are called 'Price': choose one of them"),
-        ({"a": "titel"}, "'titel' is nothing that a column can be"),
+        ({"a": "sku"}, "one column must be mapped to the product name"),
+        ({"a": "title", "b": "price", "c": "price"}, "two columns are mapped to 'Price': choose one of them"),
+        ({"a": "titel"}, "'titel' is not a known field"),
     ],
 )
 def test_invalid_mapping_is_rejected(mapping: dict[str, str], message: str) -> None:
@@ -121,7 +121,7 @@ def test_mapping_allows_skipped_columns_and_multiple_attributes() -> None:
 
 
 def test_non_tabular_file_has_no_columns_to_map() -> None:
-    with pytest.raises(UnreadableFileError, match="there are no columns to choose"):
+    with pytest.raises(UnreadableFileError, match="it has no columns to map"):
         open_table(EXAMPLES / "bmecat-1.2.xml")
 
 

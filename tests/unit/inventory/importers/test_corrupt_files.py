@@ -57,5 +57,5 @@ def test_corrupt_file_does_not_crash_importer(
 def test_unsupported_xml_encoding_is_reported(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "a.xml"
     path.write_bytes(f'<?xml version="1.0" encoding="{encoding}"?><rss/>'.encode())
-    with pytest.raises(UnreadableFileError, match="save it as UTF-8"):
+    with pytest.raises(UnreadableFileError, match="Save it as UTF-8"):
         read_listings(path)

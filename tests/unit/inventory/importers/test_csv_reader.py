@@ -55,7 +55,7 @@ def test_one_corrupt_row_does_not_affect_utf8_detection(tmp_path: Path) -> None:
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, b"sku;title\n" + good + b"B;Gr\xfc\xdfe\n")))
     assert [row.get("title") for row in rows] == ["Grüße"] * 5
     assert [(error.row, error.cause) for error in errors] == [
-        (7, "holds a character that cannot be read; save the file as UTF-8")
+        (7, "contains an invalid character; save the file as UTF-8")
     ]
 
 
@@ -85,8 +85,8 @@ def test_rows_are_numbered_like_in_a_spreadsheet(tmp_path: Path) -> None:
     content = 'sku,text\nA,"one\ntwo\nthree"\n\nB,x\nC\n'
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, content)))
     assert [(row.number, row.line, row.line_if_different()) for row in rows] == [(2, 2, None), (4, 6, 6)]
-    assert errors == [BadRow(5, "has 1 columns where the header has 2", 7)]
-    assert str(errors[0]) == "row 5 (line 7): has 1 columns where the header has 2"
+    assert errors == [BadRow(5, "has 1 columns but the header has 2", 7)]
+    assert str(errors[0]) == "row 5 (line 7): has 1 columns but the header has 2"
 
 
 def test_empty_rows_before_header_are_counted(tmp_path: Path) -> None:
@@ -98,7 +98,7 @@ def test_extra_columns_are_reported_unless_empty(tmp_path: Path) -> None:
     rows, errors = split_rows_and_errors(open_table(write_file(tmp_path, "sku,title\nA,b,,\nB,c,d\n")))
     assert [row.get("sku") for row in rows] == ["A"]
     assert [error.row for error in errors] == [3]
-    assert "has 3 columns where the header has 2" in errors[0].cause
+    assert "has 3 columns but the header has 2" in errors[0].cause
 
 
 def test_nul_bytes_are_reported(tmp_path: Path) -> None:
@@ -113,14 +113,14 @@ def test_unclosed_quote_is_bounded_and_reported(tmp_path: Path) -> None:
     assert rows[0].get("sku") == "A"
     assert errors[0].row == 3
     assert "lines 3 to" in errors[0].cause
-    assert "not closed" in errors[0].cause
+    assert "a closing quotation mark is probably missing" in errors[0].cause
     assert rows[-1].get("sku") == "C"
 
 
 def test_unclosed_quote_near_end_adds_hint(tmp_path: Path) -> None:
     _, errors = split_rows_and_errors(open_table(write_file(tmp_path, 'sku,title,x\nA,"open\nB,c,d\n')))
     assert [error.cause for error in errors] == [
-        "has 2 columns where the header has 3; perhaps a quotation mark is not closed"
+        "has 2 columns but the header has 3; a closing quotation mark may be missing"
     ]
 
 
@@ -139,7 +139,7 @@ def test_first_of_duplicate_columns_is_used(tmp_path: Path) -> None:
         (b",,\n,,\n", "is empty"),
         (b"%PDF-1.7\n", "PDF"),
         (b"7z\xbc\xaf" + bytes(30), "archive"),
-        (b"\x89PNG\r\n", "picture"),
+        (b"\x89PNG\r\n", "is an image"),
         (b"\xef\xbb\xbf<html></html>", "a web page"),
         (bytes(range(256)) * 20, "not a text file"),
     ],
@@ -147,13 +147,13 @@ def test_first_of_duplicate_columns_is_used(tmp_path: Path) -> None:
 def test_non_csv_file_is_rejected_with_advice(tmp_path: Path, content: bytes, message: str) -> None:
     with pytest.raises(UnreadableFileError, match=message) as caught:
         open_table(write_file(tmp_path, content))
-    assert re.search("export|save", str(caught.value))
+    assert re.search("[Ee]xport|[Ss]ave", str(caught.value))
 
 
 def test_missing_file_and_directory_are_reported(tmp_path: Path) -> None:
-    with pytest.raises(UnreadableFileError, match="There is no file"):
+    with pytest.raises(UnreadableFileError, match="does not exist"):
         open_table(tmp_path / "absent.csv")
-    with pytest.raises(UnreadableFileError, match="is a folder"):
+    with pytest.raises(UnreadableFileError, match="is a directory"):
         open_table(tmp_path)
 
 

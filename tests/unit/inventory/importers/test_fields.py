@@ -35,7 +35,7 @@ def test_html_is_stripped_from_title(text: str, title: str) -> None:
 def test_title_is_single_line_and_never_truncated() -> None:
     assert fields.parse_title(" Rye\n bread ") == "Rye bread"
     assert fields.parse_title("x" * 500) == "x" * 500
-    with pytest.raises(ParseError, match="501 bytes long, at most 500"):
+    with pytest.raises(ParseError, match="501 bytes long; shorten it to at most 500"):
         fields.parse_title("x" * 501)
     with pytest.raises(ParseError, match="502 bytes long"):
         fields.parse_title("ä" * 251)
@@ -86,7 +86,7 @@ def test_unit_names_map_to_codes(text: str, code: str) -> None:
 
 
 def test_unknown_unit_is_rejected() -> None:
-    with pytest.raises(ParseError, match="not a unit"):
+    with pytest.raises(ParseError, match="not a known unit"):
         fields.parse_unit_code("handful")
 
 

@@ -25,7 +25,7 @@ from coopnode.protocol.validation import is_control
         ("<style>p { color: red }</style><p>seen</p>", "seen"),
         ("<svg><text>no</text></svg>yes", "yes"),
         ("<script>never closed", ""),
-        pytest.param(f"a&#{'9' * 5_000};b", "a b", id="no character"),
+        pytest.param(f"a&#{'9' * 5_000};b", "a b", id="invalid character reference"),
         ("3 < 5 and 5 > 3", "3 < 5 and 5 > 3"),
         ("a<!-- hidden -->b", "ab"),
         ("a<!-- <b>hidden</b> -->b<!-- never closed", "ab"),

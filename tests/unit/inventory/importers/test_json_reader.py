@@ -17,13 +17,13 @@ def test_top_level_keys_identify_format(tmp_path: Path) -> None:
 
 
 def test_unknown_json_error_lists_supported_formats(tmp_path: Path) -> None:
-    with pytest.raises(UnreadableFileError, match=r"none of the kinds .*: catalogue of the Data Food Consortium"):
+    with pytest.raises(UnreadableFileError, match=r"not in a supported format.*: Data Food Consortium catalog"):
         read_listings(write_file(tmp_path, "a.json", '{"products": []}'))
 
 
 @pytest.mark.parametrize("content", ['{"a": ', "[" * 100_000, '{"a": "\\ud800"}', '{"\\ud800": 1}'])
 def test_invalid_json_is_rejected(tmp_path: Path, content: str) -> None:
-    with pytest.raises(UnreadableFileError, match="is not proper JSON"):
+    with pytest.raises(UnreadableFileError, match="is not valid JSON"):
         open_json(write_file(tmp_path, "a.json", content))
 
 
@@ -31,5 +31,5 @@ def test_oversized_json_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     path = EXAMPLES / "dfc.jsonld"
     assert open_json(path).names
     monkeypatch.setattr(json_reader, "MAX_BYTES", 100)
-    with pytest.raises(UnreadableFileError, match="which may have any size"):
+    with pytest.raises(UnreadableFileError, match="which have no size limit"):
         open_json(path)

@@ -67,10 +67,10 @@ def test_price_is_parsed_exactly(text: str, currency: str, price_minor: int) -> 
 @pytest.mark.parametrize(
     ("text", "currency", "message"),
     [
-        ("4.205,123", "EUR", "more than 2 decimals"),
-        ("0.125", "EUR", "more than 2 decimals"),
-        ("4.50", "JPY", "more than 0 decimals"),
-        ("1.2345", "KWD", "more than 3 decimals"),
+        ("4.205,123", "EUR", "too many decimals: EUR allows 2"),
+        ("0.125", "EUR", "too many decimals: EUR allows 2"),
+        ("4.50", "JPY", "too many decimals: JPY allows 0"),
+        ("1.2345", "KWD", "too many decimals: KWD allows 3"),
         ("-4.20", "EUR", "negative"),
         ("−4.20", "EUR", "negative"),
         ("4.20-", "EUR", "negative"),
@@ -86,9 +86,9 @@ def test_price_is_parsed_exactly(text: str, currency: str, price_minor: int) -> 
         ("1,234,5", "EUR", "not a number"),
         ("1.234.50", "EUR", "not a number"),
         ("12,34,567.00", "EUR", "not a number"),
-        ("4.205", "EUR", "can be read as 4205 or as 4.205"),
+        ("4.205", "EUR", "could mean 4205 or 4.205"),
         ("9" * 30, "EUR", "too many digits"),
-        ("99999999999999999", "EUR", "more than a price may be"),
+        ("99999999999999999", "EUR", "exceeds the maximum price"),
         ("٤٫٢٠", "EUR", "not a price"),
         ("\x1b[31m", "EUR", "not a number|not a price"),
     ],
@@ -102,7 +102,7 @@ def test_decimal_separator_disambiguates_three_digits() -> None:
     assert parse_price("1.234", "EUR", decimal=",") == 123400
     assert parse_quantity("1.234", decimal=".") == 1234
     assert parse_quantity("1,234", decimal=".") == 1_234_000
-    with pytest.raises(ParseError, match="more than 2 decimals"):
+    with pytest.raises(ParseError, match="too many decimals: EUR allows 2"):
         parse_price("1.234", "EUR", decimal=".")
 
 

@@ -50,7 +50,7 @@ def test_no_prices_yield_no_price_fields() -> None:
 
 
 def test_price_not_integral_per_thousand_is_rejected() -> None:
-    with pytest.raises(ParseError, match="more than 2 decimals, which EUR does not have"):
+    with pytest.raises(ParseError, match="too many decimals: EUR allows 2"):
         build_tiers((1, "0.0000123"))
 
 

@@ -129,34 +129,34 @@ def test_unknown_header_error_lists_found_and_required_columns(tmp_path: Path) -
     with pytest.raises(UnreadableFileError) as caught:
         read_listings(path)
     message = str(caught.value)
-    assert "stock.csv has no header row that is known here" in message
+    assert "stock.csv has no recognized header row" in message
     assert "foo, Bar, title" in message
     assert "sku, title" in message
 
 
 def test_missing_header_error_shows_first_row(tmp_path: Path) -> None:
-    with pytest.raises(UnreadableFileError, match=r"Its first row says: A-1, Flour, 1\.29"):
+    with pytest.raises(UnreadableFileError, match=r"Its first row is: A-1, Flour, 1\.29"):
         read_listings(write_csv(tmp_path, "A-1,Flour,1.29\nA-2,Rye,1.39\n"))
 
 
 def test_explicit_format_must_match_file(tmp_path: Path) -> None:
     path = write_csv(tmp_path, "sku,title\nA,b\n")
     assert list(read_listings(path, format_name="plain")) == [ImportedListing("A", {"title": "b"})]
-    with pytest.raises(UnreadableFileError, match="is not a product export of Shopify: its columns are sku, title"):
+    with pytest.raises(UnreadableFileError, match="is not a valid Shopify product export. Found columns: sku, title"):
         read_listings(path, format_name="shopify")
-    with pytest.raises(UnreadableFileError, match="'excel' is not a format: choose auto, shopify"):
+    with pytest.raises(UnreadableFileError, match="Unknown format 'excel'. Choose one of: auto, shopify"):
         read_listings(path, format_name="excel")
 
 
 def test_missing_file_fails_before_iteration(tmp_path: Path) -> None:
-    with pytest.raises(UnreadableFileError, match="There is no file"):
+    with pytest.raises(UnreadableFileError, match="does not exist"):
         read_listings(tmp_path / "absent.csv")
 
 
 def test_duplicate_sku_error_names_both_rows(tmp_path: Path) -> None:
     content = 'sku,title,text\nA,a,"two\nlines"\nB,b,\nA,again,\n'
     outcomes: list[RowResult] = list(read_listings(write_csv(tmp_path, content)))
-    assert outcomes[2] == BadRow(4, "the sku 'A' of row 4 (line 5) is already that of row 2", 5)
+    assert outcomes[2] == BadRow(4, "SKU 'A' in row 4 (line 5) is already used in row 2", 5)
 
 
 def test_protocol_violation_is_an_invalid_row(tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ import pytest
 from coopnode.inventory.importers.reader import BadRow, ImportedListing, ImportedStockLevel, read_listings
 from tests.unit.inventory.importers.sample_files import SHARED
 
-pytestmark = pytest.mark.skipif(not SHARED.exists(), reason="shared: the real files are not beside the repository")
+pytestmark = pytest.mark.skipif(not SHARED.exists(), reason="shared: real sample files are not available")
 
 
 def import_sample(name: str) -> list[ImportedListing]:

@@ -76,7 +76,7 @@ def test_distant_cell_cannot_exhaust_memory(tmp_path: Path, monkeypatch: pytest.
     assert sum(isinstance(outcome, ImportedListing) for outcome in read_listings(path)) == 3
     monkeypatch.setattr(spreadsheets, "MAX_MEMORY_BYTES", 48 * 1024 * 1024)
     assert len(read_example(path.name)) == 3
-    with pytest.raises(UnreadableFileError, match="save it as CSV, which may have any size"):
+    with pytest.raises(UnreadableFileError, match="Save it as CSV, which has no size limit"):
         read_listings(path)
 
 
@@ -109,7 +109,7 @@ def test_full_disk_is_not_reported_as_invalid_file(tmp_path: Path) -> None:
 def test_corrupt_spreadsheet_is_rejected(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "stock.xlsx"
     path.write_bytes(content)
-    with pytest.raises(UnreadableFileError, match="a spreadsheet that cannot be read"):
+    with pytest.raises(UnreadableFileError, match="Cannot read the spreadsheet"):
         read_listings(path)
 
 
@@ -117,5 +117,5 @@ def test_archive_with_invalid_workbook_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "book.xlsx"
     with zipfile.ZipFile(path, "w") as file:
         file.write(EXAMPLES / "invoice.xml", "xl/workbook.xml")
-    with pytest.raises(UnreadableFileError, match="a spreadsheet that cannot be read"):
+    with pytest.raises(UnreadableFileError, match="Cannot read the spreadsheet"):
         read_listings(path)

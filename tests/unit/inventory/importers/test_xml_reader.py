@@ -48,7 +48,7 @@ def test_elements_are_yielded_in_order_with_line_numbers(tmp_path: Path) -> None
 def test_entity_declarations_are_rejected(tmp_path: Path, content: str) -> None:
     secret = write_file(tmp_path, "secret.txt", "the keys")
     path = write_file(tmp_path, "a.xml", content.format(secret=secret.as_uri()) if "{secret}" in content else content)
-    with pytest.raises(UnreadableFileError, match=r"a\.xml defines entities of its own"):
+    with pytest.raises(UnreadableFileError, match=r"a\.xml declares XML entities"):
         open_xml(path)
 
 
@@ -72,20 +72,22 @@ def test_element_size_is_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     path = write_file(tmp_path, "a.xml", f"<a><b>{inside}</b></a>")
     assert len(read_texts(path, "b")) == 1
     monkeypatch.setattr(xml_reader, limit, 50)
-    with pytest.raises(UnreadableFileError, match="too large to be one"):
+    with pytest.raises(UnreadableFileError, match="product entry that is too large"):
         list(open_xml(path).iter_records("b"))
 
 
 def test_malformed_xml_is_reported_with_line(tmp_path: Path) -> None:
     path = write_file(tmp_path, "a.xml", "<a>\n<b>1</b>\n<b>2")
-    assert list(open_xml(path).iter_records("b"))[1:] == [BadRow(2, "the XML breaks off here (no element found)", 3)]
+    assert list(open_xml(path).iter_records("b"))[1:] == [
+        BadRow(2, "the XML is malformed or truncated here (no element found)", 3)
+    ]
     path = write_file(tmp_path, "a.xml", "<a>\n<b>1</b>\n</b>")
-    assert list(open_xml(path).iter_records("b"))[1:] == [BadRow(2, "the XML breaks off here (mismatched tag)", 3)]
+    assert list(open_xml(path).iter_records("b"))[1:] == [
+        BadRow(2, "the XML is malformed or truncated here (mismatched tag)", 3)
+    ]
 
 
-@pytest.mark.parametrize(
-    ("content", "message"), [("<html><body/></html>", "is a web page"), ("<", "is not proper XML")]
-)
+@pytest.mark.parametrize(("content", "message"), [("<html><body/></html>", "is a web page"), ("<", "is not valid XML")])
 def test_html_and_invalid_xml_are_rejected(tmp_path: Path, content: str, message: str) -> None:
     if content == "<":
         content = "<1>"

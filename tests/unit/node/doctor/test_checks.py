@@ -48,11 +48,11 @@ def test_healthy_node_passes_and_is_not_modified(net: InMemoryCoop, data_dir: Da
 def test_world_readable_key_file_is_reported(net: InMemoryCoop, data_dir: DataDirectory) -> None:
     data_dir.keys.chmod(0o644)
     assert {item.status for item in get_findings(data_dir, net.clock)} == {CheckStatus.OK}, (
-        "nobody else gets into the folder"
+        "the directory permissions protect the key file"
     )
     data_dir.path.chmod(0o755)
     finding = get_only_problem(data_dir, net.clock)
-    assert finding.message == "Other accounts of this machine can read the key file."
+    assert finding.message == "Other users on this machine can read the key file."
     assert f"chmod 700 {data_dir.path}" in finding.advice
 
 
@@ -74,14 +74,14 @@ def test_missing_and_corrupt_images_are_reported(net: InMemoryCoop, data_dir: Da
     (finding,) = [item for item in get_findings(data_dir, net.clock) if item.component == "pictures"]
     assert (finding.status, finding.message) == (
         CheckStatus.OK,
-        "Own pictures: 1, 0.0 MB. Others' pictures that are kept: 0, 0.0 MB.",
+        "Your images: 1, 0.0 MB. Cached images of other members: 0, 0.0 MB.",
     )
     get_image_path(data_dir.images / "own", name.hex()).write_bytes(b"rot")
-    assert get_only_problem(data_dir, net.clock).message == "Own pictures that are damaged: 1."
+    assert get_only_problem(data_dir, net.clock).message == "Corrupt images: 1."
     get_image_path(data_dir.images / "own", name.hex()).unlink()
     missing = get_only_problem(data_dir, net.clock)
-    assert missing.message == "Articles whose pictures are not here: 1 (lamp)."
-    assert "Choose the picture again" in missing.advice
+    assert missing.message == "Products with missing images: 1 (lamp)."
+    assert "Upload the image again" in missing.advice
 
 
 def test_low_disk_space_is_reported(
@@ -89,8 +89,8 @@ def test_low_disk_space_is_reported(
 ) -> None:
     monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 3_000_000)
     finding = get_only_problem(data_dir, net.clock)
-    assert finding.message == "The disk has room for only 3 MB more."
-    assert "the node then goes on by itself" in finding.advice
+    assert finding.message == "Only 3 MB of disk space is free."
+    assert "The node will resume automatically" in finding.advice
 
 
 def test_read_only_data_directory_is_reported(
@@ -98,17 +98,17 @@ def test_read_only_data_directory_is_reported(
 ) -> None:
     monkeypatch.setattr("os.access", lambda *_: False)
     finding = get_only_problem(data_dir, net.clock)  # The database is still checked.
-    assert "Nothing can be written" in finding.message
+    assert "is not writable" in finding.message
     assert "mounted read-only" in finding.advice
 
 
 def test_damaged_or_missing_key_file_is_reported(net: InMemoryCoop, data_dir: DataDirectory) -> None:
     data_dir.keys.write_bytes(data_dir.keys.read_bytes()[:50])
     finding = get_only_problem(data_dir, net.clock)
-    assert "keys.json is damaged. Put your backup of it in its place." in finding.message
+    assert "keys.json is damaged. Restore it from your backup." in finding.message
     assert not finding.is_repairable
     data_dir.keys.unlink()
-    assert "is gone" in get_only_problem(data_dir, net.clock).message
+    assert "is missing" in get_only_problem(data_dir, net.clock).message
 
 
 def test_encrypted_keys_are_checked_with_passphrase(net: InMemoryCoop, data_dir: DataDirectory) -> None:
@@ -117,7 +117,7 @@ def test_encrypted_keys_are_checked_with_passphrase(net: InMemoryCoop, data_dir:
     )
     assert {item.status for item in get_findings(data_dir, net.clock)} == {CheckStatus.OK}
     assert {item.status for item in get_findings(data_dir, net.clock, "open sesame")} == {CheckStatus.OK}
-    assert "passphrase is wrong" in get_only_problem(data_dir, net.clock, "open").message
+    assert "Wrong passphrase" in get_only_problem(data_dir, net.clock, "open").message
 
 
 def test_invalid_settings_are_reported(net: InMemoryCoop, data_dir: DataDirectory) -> None:
@@ -130,7 +130,7 @@ def test_missing_database_is_reported(net: InMemoryCoop, data_dir: DataDirectory
     assert "coopnode coop join INVITATION" in get_only_problem(data_dir, net.clock).advice
     data_dir.high_water.unlink()
     states = {item.status for item in get_findings(data_dir, net.clock)}
-    assert states == {CheckStatus.OK, CheckStatus.NOTE}, "a node that never ran has none"
+    assert states == {CheckStatus.OK, CheckStatus.NOTE}, "a node that never ran has no database"
 
 
 def test_database_restored_from_backup_is_noted(net: InMemoryCoop, data_dir: DataDirectory, tmp_path: Path) -> None:
@@ -142,12 +142,12 @@ def test_database_restored_from_backup_is_noted(net: InMemoryCoop, data_dir: Dat
     net.stop("anna")
     shutil.copy(tmp_path / "old.db", data_dir.database)
     (finding,) = [item for item in get_findings(data_dir, net.clock) if item.status is CheckStatus.NOTE]
-    assert "comes from a backup" in finding.message
+    assert "restored from a backup" in finding.message
 
 
 def test_clock_behind_is_reported(net: InMemoryCoop, data_dir: DataDirectory) -> None:
     finding = get_only_problem(data_dir, FakeClock(net.clock.now_us - 7_200_000_000))
-    assert finding.message == "The clock of this machine is 2.0 hours behind the last thing that this node has heard."
+    assert finding.message == "The system clock is 2.0 hours behind the last item that this node received."
 
 
 def test_damaged_search_index_is_reported_and_removed(net: InMemoryCoop, data_dir: DataDirectory) -> None:

@@ -64,7 +64,7 @@ def test_port_in_use_is_reported(clock: FakeClock) -> None:
         config = NodeConfig(port=listener.getsockname()[1])
         findings = list(check_network(config, MEMBER_ID, (), make_environment(clock, "doctor"), is_running=False))
     assert [item.component for item in findings] == ["address", "port"]
-    assert f"Port {config.port} on 127.0.0.1 is taken" in findings[1].message
+    assert f"Port {config.port} on 127.0.0.1 is in use" in findings[1].message
     assert [
         item.component
         for item in check_network(config, MEMBER_ID, (), make_environment(clock, "doctor"), is_running=False)
@@ -74,10 +74,10 @@ def test_port_in_use_is_reported(clock: FakeClock) -> None:
 @pytest.mark.parametrize(
     ("response", "subject", "text"),
     [
-        (ConnectionRefusedError(), "address", "No node answers at https://shop.example"),
+        (ConnectionRefusedError(), "address", "No node responds at this node's public address https://shop.example"),
         (ssl.SSLCertVerificationError(1, "expired"), "certificate", "do not trust the certificate"),
-        (ProbeResult("another", None, None), "address", "Another member's node answers"),
-        (ProbeResult(MEMBER_ID.hex(), None, 1_800_000_000_000 + 3 * DAY_MS), "certificate", "ends in 3 days"),
+        (ProbeResult("another", None, None), "address", "Another member's node responds"),
+        (ProbeResult(MEMBER_ID.hex(), None, 1_800_000_000_000 + 3 * DAY_MS), "certificate", "expires in 3 days"),
     ],
 )
 def test_public_address_problem_is_reported(
@@ -96,7 +96,7 @@ def test_clock_skew_is_reported(monkeypatch: pytest.MonkeyPatch, clock: FakeCloc
     assert findings[1] == (
         "clock",
         CheckStatus.ERROR,
-        "The clock of this machine is 10 minutes off those of the others.",
+        "The system clock differs from other members' nodes by 10 minutes.",
     )
 
 

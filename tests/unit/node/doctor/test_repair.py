@@ -89,13 +89,13 @@ def test_own_catalog_is_recovered_without_peers(tmp_path: Path) -> None:
     folder = net.get_data_dir("anna")
     run_sql(folder, "UPDATE chunk SET hash = x'00'")
     report = diagnose(folder, net.clock)
-    assert "Your own is among them" in " ".join(item.message for item in report.results)
+    assert "Your own catalog is affected" in " ".join(item.message for item in report.results)
     repair_data_directory(folder, report, make_environment(net.clock, "doctor"))
     net.clock.tick()
     net.start("anna")
     net.run_checks("anna")
     assert net["anna"].get_titles() == {"a": "Apples", "b": "Bread"}
-    assert net["anna"].version > before, "no version is used twice"
+    assert net["anna"].version > before, "a version must never be reused"
     net.close()
 
 
@@ -131,7 +131,7 @@ def test_repair_without_keys_or_disk_space_changes_nothing(
     run_sql(data_dir, "DELETE FROM chunk_body")
     before, report = data_dir.database.read_bytes(), diagnose(data_dir, scenario.clock)
     monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 1_000)
-    with pytest.raises(NodeError, match="needs room for"):
+    with pytest.raises(NodeError, match="MB of free disk space"):
         repair_data_directory(data_dir, report, make_environment(scenario.clock, "doctor"))
     data_dir.keys.write_text("{")
     with pytest.raises(NodeError, match="key file"):
@@ -144,12 +144,14 @@ def test_unreadable_database_is_recreated(scenario: CoopSnapshot, tmp_path: Path
     folder = scenario.copy(copy)
     folder.database.write_bytes(Rng(1).randbytes(50_000))
     report = diagnose(folder, scenario.clock)
-    assert "cannot be read at all" in " ".join(item.message for item in report.results)
+    assert "is unreadable" in " ".join(item.message for item in report.results)
     actions = repair_data_directory(folder, report, make_environment(scenario.clock, "doctor")).messages
-    assert "a new one begins" in actions[0]
+    assert "a new database was created" in actions[0]
     assert "coopnode coop join INVITATION" in " ".join(actions)
     market = scenario.start_nodes(copy)
-    assert market.net[VICTIM].get_titles() == scenario.expected[VICTIM]["articles"][0], "the buyer has had all articles"
+    assert market.net[VICTIM].get_titles() == scenario.expected[VICTIM]["articles"][0], (
+        "the buyer had replicated all listings"
+    )
     market.net.close()
 
 

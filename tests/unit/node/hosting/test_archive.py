@@ -105,9 +105,9 @@ def test_epoch_would_not_advance_with_high_water_mark(
 
 def test_existing_files_are_not_overwritten(exported: tuple[DataDirectory, Path, str]) -> None:
     data_dir, file, code = exported
-    with pytest.raises(InvalidInputError, match="exists already"):
+    with pytest.raises(InvalidInputError, match="already exists"):
         archive.export_node(data_dir, file, ENV)
-    with pytest.raises(NodeError, match="There is a node in"):
+    with pytest.raises(NodeError, match="already contains a node"):
         archive.import_node(file, code, data_dir)
 
 
@@ -122,7 +122,7 @@ def test_truncated_archive_leaves_no_files(exported: tuple[DataDirectory, Path, 
     _, file, code = exported
     file.write_bytes(file.read_bytes()[:-1])
     new = DataDirectory(tmp_path / "new")
-    with pytest.raises(NodeError, match=r"copy it again|damaged"):
+    with pytest.raises(NodeError, match=r"Copy it again|damaged"):
         archive.import_node(file, code, new)
     assert not list(tmp_path.glob("new*"))
 
@@ -160,7 +160,7 @@ def make_symlink(name: str, target: str) -> tarfile.TarInfo:
 )
 def test_unexpected_archive_member_is_rejected(tmp_path: Path, member: tarfile.TarInfo) -> None:
     code = write_archive(tmp_path / "bad", member)
-    with pytest.raises(NodeError, match="belongs to no node"):
+    with pytest.raises(NodeError, match="contains an unexpected file"):
         archive.import_node(tmp_path / "bad", code, DataDirectory(tmp_path / "new"))
     assert sorted(entry.name for entry in tmp_path.iterdir()) == ["bad"]
 

@@ -50,23 +50,23 @@ def test_dropped_swapped_or_modified_chunks_are_detected() -> None:
         for index in range(3)
     )
     tampered = {
-        "cut short": ciphertext[: HEADER_BYTES + 2 * ENCRYPTED_CHUNK_BYTES],
-        "cut within a part": ciphertext[:-1],
+        "truncated": ciphertext[: HEADER_BYTES + 2 * ENCRYPTED_CHUNK_BYTES],
+        "truncated within a chunk": ciphertext[:-1],
         "swapped": ciphertext[:HEADER_BYTES] + second + first + third,
-        "left out": ciphertext[:HEADER_BYTES] + first + third,
+        "chunk dropped": ciphertext[:HEADER_BYTES] + first + third,
         "more": ciphertext + b"x",
-        "another byte": ciphertext[:-20] + b"x" + ciphertext[-19:],
+        "byte modified": ciphertext[:-20] + b"x" + ciphertext[-19:],
         "nothing": ciphertext[: HEADER_BYTES + 10],
     }
     for case, data in tampered.items():
-        with pytest.raises(NodeError, match=r"copy it again|does not open"):
+        with pytest.raises(NodeError, match=r"Copy it again|code is wrong"):
             print(case, len(decrypt(data)))
 
 
 def test_wrong_code_and_foreign_file_are_rejected() -> None:
-    with pytest.raises(NodeError, match="The code does not open this archive"):
+    with pytest.raises(NodeError, match="The code is wrong"):
         decrypt(encrypt(b"x"), bytes(17))
-    with pytest.raises(NodeError, match="no archive"):
+    with pytest.raises(NodeError, match="not an archive"):
         decrypt(b"PK something else")
 
 

@@ -39,7 +39,7 @@ def add_tenant(supervisor: TenantSupervisor, status: TenantStatus = TenantStatus
 async def test_stopped_or_moved_tenant_is_not_started(supervisor: TenantSupervisor, standing: TenantStatus) -> None:
     add_tenant(supervisor, standing)
     supervisor.start("http://127.0.0.1:8420")
-    with pytest.raises(NodeError, match="may not run here"):
+    with pytest.raises(NodeError, match="cannot run here"):
         await supervisor.start_tenant("mill", None)
     with pytest.raises(NodeError, match="moved" if standing is TenantStatus.MOVED else "closed"):
         supervisor.locate_tenant("mill")
@@ -100,7 +100,7 @@ async def test_requests_wait_for_starting_tenant(supervisor: TenantSupervisor, m
     tenant = add_tenant(supervisor)
     request = asyncio.create_task(supervisor.wait_for_tenant("mill"))
     await asyncio.sleep(0)
-    assert not request.done(), "the host lets buyers in before it starts its sellers' nodes"
+    assert not request.done(), "the host accepts requests before its tenants have started"
     process = FakeProcess()
     monkeypatch.setattr(supervisor, "_url", "http://127.0.0.1:8420")
     monkeypatch.setitem(supervisor._processes, "mill", TenantProcess(tenant, None, process))  # type: ignore[arg-type]
@@ -109,7 +109,7 @@ async def test_requests_wait_for_starting_tenant(supervisor: TenantSupervisor, m
     assert await request == (tenant, "http://127.0.0.1:1")
     tenant.data_dir.runtime_file.unlink()
     process.returncode = 1
-    with pytest.raises(NodeError, match="just opening"):
+    with pytest.raises(NodeError, match="is starting up"):
         await supervisor.wait_for_tenant("mill")
 
 

@@ -35,13 +35,13 @@ def list_skus(shop: MemberNode) -> list[str]:
 
 
 def test_exceeding_listing_limit_is_rejected_atomically(shop: MemberNode) -> None:
-    with pytest.raises(InvalidInputError, match="This would be 3 articles, and the host of your shop lets you list 2"):
+    with pytest.raises(InvalidInputError, match="This would bring you to 3 products, but your host allows 2"):
         shop.run_operation(inventory_operations.add_listing, sku="P3", listing={"title": "A jug"})
     shop.run_operation(import_operations.begin_import)
     shop.run_operation(
         import_operations.add_import_rows, rows=[listing_record(sku, "A jug") for sku in ("P2", "P3", "P4")]
     )
-    with pytest.raises(InvalidInputError, match="This would be 4 articles"):
+    with pytest.raises(InvalidInputError, match="This would bring you to 4 products"):
         shop.run_operation(import_operations.finish_import)
     assert list_skus(shop) == ["P1", "P2"]
 
@@ -80,12 +80,12 @@ async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_pat
     shop.core.config = replace(shop.core.config, most_listings=0, most_disk_mb=1)
     (shop.core.data_dir.path / "ballast").write_bytes(bytes(1_000_000))
     shop.run_operation(import_operations.begin_import)
-    with pytest.raises(NodeError, match="used up the space"):
+    with pytest.raises(NodeError, match="used up its storage space"):
         shop.run_operation(import_operations.add_import_rows, rows=[listing_record("P3", "A jug")])
     (tmp_path / "stock.csv").write_text("sku,title\nP3,A jug\n", "utf-8")
     shop.run_operation(feed_operations.add_feed, name="till", address=str(tmp_path / "stock.csv"))
     run = await NodeRuntime(shop.core).feeds.run("till", FeedTrigger.MANUAL)
-    assert "used up the space" in run.trouble
+    assert "used up its storage space" in run.trouble
     shop.run_operation(inventory_operations.remove_listing, sku="P1")
     assert list_skus(shop) == ["P2"]
     shop.core.config = replace(shop.core.config, most_disk_mb=100)  # Control: succeeds with a larger quota.

@@ -31,9 +31,9 @@ def test_tenant_is_persisted(registry: TenantRegistry) -> None:
 
 @pytest.mark.parametrize("name", ["", "Mill", "mill street", "-mill", "mill-", "../mill", "m/ll", "mühle", "m" * 41])
 def test_name_must_be_url_safe(registry: TenantRegistry, name: str) -> None:
-    with pytest.raises(InvalidInputError, match="cannot stand in an address"):
+    with pytest.raises(InvalidInputError, match="is not valid in a URL"):
         registry.check_name_available(name)
-    with pytest.raises(NotFoundError, match="No seller is hosted here"):
+    with pytest.raises(NotFoundError, match="There is no hosted seller named"):
         registry.get(name)
 
 

@@ -48,7 +48,7 @@ class FakeTransport:
         for _ in range(rounds):
             if not sum(self.deliver_from(name) for name in self.net.get_online_names()):
                 return
-        raise AssertionError("letters go round in circles")
+        raise AssertionError("message delivery did not terminate")
 
     def deliver_from(self, name: str) -> int:
         """Deliver one node's due messages and return the number of batches."""

@@ -47,7 +47,7 @@ class RepeatingRelayClient(MessageTransport):
         self.calls = 0
 
     async def post(self, addresses: Iterable[PeerAddressRow], path: str, body: bytes, *, wait_s: float = 0) -> bytes:
-        assert path == RELAY_FETCH_PATH, "only calls are made here"
+        assert path == RELAY_FETCH_PATH, "only relay fetch requests are expected"
         self.calls += 1
         if self.calls > 100:
             raise asyncio.CancelledError

@@ -43,7 +43,7 @@ def test_message_for_lost_key_is_reencrypted(market: OrderEnvironment) -> None:
         context.write(_delete_key, key.key_id)
     order = market.buy()
     (pending,) = market.net["bert"].context.database.read(lambda tx: tx.messages.list_unacknowledged())
-    assert "seal it anew" in pending.last_error
+    assert "encrypt it again" in pending.last_error
     market.post.publish_contacts()
     market.net.clock.tick(1)
     market.post.deliver_all()

@@ -84,4 +84,4 @@ def test_message_waits_if_recipient_has_no_encryption_key(market: OrderEnvironme
     net["anna"].context.write(enqueue)
     market.post.deliver_from("anna")
     (pending,) = net["anna"].context.database.read(lambda tx: tx.messages.list_unacknowledged())
-    assert "how letters to it are sealed" in pending.last_error
+    assert "has not published an encryption key" in pending.last_error

@@ -172,7 +172,9 @@ def test_resend_request_is_honored_after_crash(market: OrderEnvironment) -> None
     assert recall[0] == market.net["anna"].member_id
     bert.write(lambda tx: tx.meta.set_int(f"recalled {recall[0].hex()}", 0))
     assert bert.write(recovery.serve_recovery_requests, bert, [recall]).has_outgoing_messages
-    assert not bert.write(recovery.serve_recovery_requests, bert, [recall]).has_outgoing_messages, "once is enough"
+    assert not bert.write(recovery.serve_recovery_requests, bert, [recall]).has_outgoing_messages, (
+        "a request is answered only once"
+    )
 
 
 def test_rollback_is_detected_from_peer_cursor(market: OrderEnvironment) -> None:
@@ -190,10 +192,10 @@ def test_rollback_is_detected_from_peer_cursor(market: OrderEnvironment) -> None
         True,
         False,
     ]
-    assert detects_rollback(b"unheard!", 0), "a life of this store that it does not know"
+    assert detects_rollback(b"unheard!", 0), "an unknown store generation indicates a rollback"
     context.write(context.publisher.report_data_loss, market.net["anna"].member_id, b"unheard!")
-    assert not detects_rollback(b"unheard!", 0), "it has been told"
-    assert not detects_rollback(first, 1), "that was another life, and means nothing now"
+    assert not detects_rollback(b"unheard!", 0), "the rollback was already reported"
+    assert not detects_rollback(first, 1), "the cursor belongs to an earlier generation"
 
 
 def test_peer_cannot_trigger_repeated_resend_requests(market: OrderEnvironment) -> None:

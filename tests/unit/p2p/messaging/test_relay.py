@@ -65,7 +65,7 @@ def test_relay_stores_message_until_fetched(transport: FakeTransport) -> None:
     message_id = queue_message(transport)
     transport.deliver_from("anna")
     assert [entry.relay_count for entry in pending_messages(transport)] == [1], (
-        "a relay's word does not end the waiting"
+        "a relay's acknowledgment does not clear the outbox"
     )
     transport.net.offline = {"anna"}  # Sender and recipient are never online together.
     assert transport.fetch_from_relay("bert", "cora") == 1
@@ -100,7 +100,7 @@ def test_message_is_resent_to_relay_after_a_day(transport: FakeTransport) -> Non
         if hours == 0:
             transport.net["cora"].context.write(lambda tables: tables.relay.delete_before(2**62))
         hours += 1
-    assert 20 < hours < 30, f"{RELAY_RESEND_ATTEMPTS} of the longest waits"
+    assert 20 < hours < 30, f"expected {RELAY_RESEND_ATTEMPTS} maximum retry delays"
 
 
 def test_only_recipient_receipt_clears_outbox(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -120,7 +120,7 @@ def test_only_recipient_receipt_clears_outbox(transport: FakeTransport, monkeypa
     assert "receipt" in pending_messages(transport)[0].last_error
     transport.net.clock.tick(1)
     monkeypatch.setattr(receipts, "verify_receipt", lambda *_, **__: None)
-    assert pending_after_forged_receipt() == 0, "without the check the letter would be lost"
+    assert pending_after_forged_receipt() == 0, "without the check, the message is lost"
 
 
 def test_full_relay_rejects_and_message_stays_queued(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -89,7 +89,7 @@ async def wait_for_sync(cluster: LiveCluster) -> None:
     await wait_until(
         lambda: len({live_node.get_frontier() for live_node in cluster.nodes.values()}) == 1, "for equal frontiers"
     )
-    await wait_until(lambda: all(map(is_in_sync, cluster.nodes.values())), "for all to be in step")
+    await wait_until(lambda: all(map(is_in_sync, cluster.nodes.values())), "for all nodes to sync")
 
 
 async def create_stocked_coop(cluster: LiveCluster, **settings: dict[str, Any]) -> list[LiveNode]:
@@ -110,7 +110,7 @@ async def test_scoped_node_stores_its_scope_and_light_node_only_heads(tmp_path: 
         assert count_stored(bert_node, cleo) == {PROFILE: 1}
         assert count_stored(cleo, anna) == count_stored(cleo, bert_node) == {}
         assert count_stored(bert_node, bert_node) == count_stored(cleo, cleo) == {LISTING: 40, STOCK: 40, PROFILE: 1}, (
-            "the own one is whole"
+            "a node always stores its own catalog in full"
         )
         # A partial replica has the same root that the author signed.
         stream_state = bert_node.get_stream_state(get_stream(anna))
@@ -153,7 +153,7 @@ async def test_partial_replica_is_updated_by_deltas(tmp_path: Path) -> None:
         value = bert.context.database.read(lambda tables: tables.catalogs.get(get_stream(anna), LISTING, b"A-00007"))
         assert b"Another title" in (value or b"")
         assert anna.get_open_connections()[0].bytes_out - bytes_before < 3000, (
-            "one record and the state body, not its chunk"
+            "one record and the state body, not a whole chunk"
         )
 
 
@@ -164,7 +164,7 @@ async def test_scope_change_fetches_and_drops_records(tmp_path: Path) -> None:
         wider = {"replica": "scoped", "replica_members": (anna.context.member_id.hex()[:8],)}
         bert = await cluster.restart("bert", **wider)
         await wait_until(
-            lambda: count_stored(bert, anna) == {LISTING: 40, STOCK: 40, PROFILE: 1}, "for what is wanted now"
+            lambda: count_stored(bert, anna) == {LISTING: 40, STOCK: 40, PROFILE: 1}, "for the wider scope"
         )
         await wait_for_sync(cluster)
         assert count_stored(bert, cleo) == {PROFILE: 1}
@@ -211,7 +211,7 @@ async def test_catalog_over_record_limit_is_not_stored(tmp_path: Path) -> None:
         assert count_stored(bert, anna) == {LISTING: 40, STOCK: 40, PROFILE: 1}
         await publish(anna, 1, first=90)
         await wait_for_sync(cluster)
-        assert count_stored(bert, anna) == {PROFILE: 1}, "it has grown beyond the bound"
+        assert count_stored(bert, anna) == {PROFILE: 1}, "the catalog now exceeds the limit"
 
 
 @pytest.mark.parametrize(
@@ -235,14 +235,14 @@ async def test_profile_only_replica_is_refreshed_lazily(tmp_path: Path, monkeypa
         before = bert.get_stream_state(get_stream(anna))
         await anna.add_listing("rye", "Rye bread")
         await wait_for_sync(cluster)
-        assert bert.get_stream_state(get_stream(anna)) == before, "a new article is nothing to bert"
+        assert bert.get_stream_state(get_stream(anna)) == before, "a new listing is out of bert's scope"
         monkeypatch.setattr(retention, "MAX_PROFILE_LAG_MS", 0)
         await anna.add_listing("oats", "Oats")
         await wait_for_sync(cluster)
         after = bert.get_stream_state(get_stream(anna))
         assert before is not None
         assert after is not None
-        assert after.head != before.head, "but its profile is looked at again some time"
+        assert after.head != before.head, "the profile is refreshed eventually"
         assert count_stored(bert, anna) == {PROFILE: 1}
 
 
@@ -250,9 +250,7 @@ async def test_scope_name_resolves_when_member_joins_later(tmp_path: Path) -> No
     async with run_cluster(tmp_path) as cluster:
         settings = {"bert": {"replica": "scoped", "replica_members": ("Cleo",)}}
         (_, bert) = await cluster.create_coop("anna", "bert", settings=settings)
-        assert bert.context.scope_resolver.problems == [
-            "no member is called 'Cleo', and no member id begins so, as far as is known here"
-        ]
+        assert bert.context.scope_resolver.problems == ["no known member has the name or ID prefix 'Cleo'"]
         text = (
             await cluster["anna"].run_operation(
                 founding.create_invitation, uses=5, endpoints=[cluster["anna"].node.url]
@@ -277,13 +275,13 @@ async def test_partial_replica_syncs_from_scoped_but_not_light_peer(tmp_path: Pa
         await wait_for_sync(cluster)
         await cluster.stop("anna")
         cleo = await cluster.start("cleo")
-        await wait_until(lambda: count_stored(cleo, anna) == {LISTING: 40, PROFILE: 1}, "for bert's part of it")
+        await wait_until(lambda: count_stored(cleo, anna) == {LISTING: 40, PROFILE: 1}, "for the listings from bert")
         assert {connection.replica.value for connection in cleo.get_open_connections()} == {"scoped", "light"}
         # A full node takes what a scoped peer has and does not keep asking for the rest.
         cleo = await cluster.restart("cleo", replica="full")
         await wait_until(
             lambda: len(cleo.get_open_connections()) == 2 and not cleo.node.sync_scheduler.pending_count,
-            "for the puller to give up",
+            "for the sync scheduler to give up",
         )
         assert get_stream(anna) in [
             lag.stream for lag in cleo.context.database.read(find_lagging_heads, cleo.context.scope)
@@ -311,7 +309,7 @@ async def test_silent_peer_does_not_block_partial_sync(tmp_path: Path) -> None:
             return None if isinstance(message, TrieRequest | DeltaRequest) else honest_responder(author)(message)
 
         async with connect_peer(author, anna, silent) as mute, connect_peer(other, anna, honest_responder(author)):
-            await wait_until(lambda: len(anna.get_open_connections()) == 2, "for the links")
+            await wait_until(lambda: len(anna.get_open_connections()) == 2, "for the connections")
             head = author.write(
                 publish_changes, author, 1
             )  # any earlier and anna would wait 30 s on the first peer alone
@@ -339,7 +337,7 @@ async def test_progress_excludes_out_of_scope_records(tmp_path: Path) -> None:
 
         async with connect_peer(core, anna, silent) as peer:
             await peer.send(PushMessage([head], [], []))
-            await wait_until(lambda: peer.get_received(TrieRequest), "for the question")
+            await wait_until(lambda: peer.get_received(TrieRequest), "for the request")
             (waiting,) = await anna.node.sync_scheduler.get_progress()
             assert (waiting.records, waiting.missing) == (42, 1), "40 of the 82 are stock"
         core.database.close()
@@ -395,7 +393,7 @@ async def test_partial_replica_rejects_data_not_signed_by_author(
         async with connect_peer(core, anna, tampering_responder(core, lie)) as peer:
             await peer.send(PushMessage([head], [], []))
             if reason:
-                await wait_until(lambda: peer.closed is not None, "for the end")
+                await wait_until(lambda: peer.closed is not None, "for the disconnect")
                 assert peer.bye_reason == reason
                 assert anna.get_stream_state(core.publisher.stream) == before
             else:  # invalid deltas fall back to trie sync
@@ -428,7 +426,7 @@ async def test_forged_deltas_are_accepted_without_root_check(tmp_path: Path, mon
         value = anna.context.database.read(
             lambda tables: tables.catalogs.get(core.publisher.stream, LISTING, b"A-00000")
         )
-        assert b"Changed 0" not in (value or b""), "another state passes for the author's"
+        assert b"Changed 0" not in (value or b""), "a forged state passes as the author's"
         core.database.close()
         lock.release()
 

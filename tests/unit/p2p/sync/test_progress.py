@@ -35,7 +35,7 @@ def test_rate_covers_a_sliding_window() -> None:
     for second in range(2, 60):
         meter.record(100, 1_000 * second)
     assert meter.get_rate(59_000) == pytest.approx(100, rel=0.2)
-    assert meter.get_rate(59_000 + WINDOW_MS) == 0, "nothing has come for so long"
+    assert meter.get_rate(59_000 + WINDOW_MS) == 0, "nothing arrived within the window"
 
 
 @pytest.mark.parametrize(("missing", "rate", "seconds"), [(0, 0.0, None), (0, 5.0, 0), (10, 5.0, 2), (11, 5.0, 3)])
@@ -104,7 +104,7 @@ async def test_node_without_peers_is_not_in_sync(tmp_path: Path) -> None:
         started = await call_control(anna, "sync.begin")
         assert started["asked"] == 1
         await cluster.stop("bert")
-        await wait_until(lambda: not anna.node.gossiper.get_connections(), "for the end of the link")
+        await wait_until(lambda: not anna.node.gossiper.get_connections(), "for the disconnect")
         report = await call_control(anna, "sync.show")
         assert report["heard_out"]
         assert await call_control(anna, "sync.begin") == {"asked": 0, "others": 1}
@@ -124,5 +124,5 @@ def test_partial_sync_counts_only_records_in_scope() -> None:
     (request,) = walk.next_requests()
     walk.receive(request, source.serve(request))
     report = sync.progress
-    assert report is not None, "the list of collections is here"
+    assert report is not None, "the collection list has arrived"
     assert (report.records, report.missing) == (1, 1)

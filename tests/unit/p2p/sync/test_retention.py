@@ -17,5 +17,5 @@ def test_republished_own_catalog_counts_as_in_sync(net: InMemoryCoop) -> None:
     anna, bert = net["anna"].context, net["bert"].context
     assert anna.database.read(is_in_sync, anna.scope, before)
     assert not bert.database.read(is_in_sync, bert.scope, before), (
-        "the twin: of others the very head counts that is wanted"
+        "another member's catalog must match the requested head"
     )

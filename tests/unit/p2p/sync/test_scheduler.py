@@ -178,7 +178,7 @@ async def build_scenario(cluster: LiveCluster, peers: AsyncExitStack) -> SyncSce
 async def test_catalog_is_fetched_from_several_peers_in_parallel(scenario: SyncScenario) -> None:
     peers = [await scenario.add_peer(name, scenario.serve, after=0.02) for name in ("bert", "cora", "dora")]
     await scenario.announce_head(*peers)
-    await wait_until(lambda: scenario.is_synced, "for the catalogue")
+    await wait_until(lambda: scenario.is_synced, "for the catalog")
     assert min(scenario.chunks_sent[name] for name in ("bert", "cora", "dora")) >= 1, scenario.chunks_sent
     assert max(scenario.max_in_flight.values()) <= MAX_REQUESTS_IN_FLIGHT
     assert all(peer.closed is None for peer in peers)
@@ -204,7 +204,7 @@ async def test_sync_completes_despite_failing_lying_and_slow_peers(scenario: Syn
     wrong = await scenario.add_peer("cora", lie, after=0.01)
     slow = await scenario.add_peer("dora", scenario.serve, after=0.1)
     await scenario.announce_head(dying[0], wrong, slow)
-    await wait_until(lambda: scenario.is_synced, "for the catalogue")
+    await wait_until(lambda: scenario.is_synced, "for the catalog")
     assert wrong.bye_reason in ("chunk_mismatch", "malformed")
     assert slow.closed is None
     assert scenario.chunks_sent["dora"] >= 1
@@ -220,7 +220,7 @@ async def test_peers_without_the_state_are_not_asked_repeatedly(scenario: SyncSc
     behind = await scenario.add_peer("cora", lambda message, _: TrieResponse(message.request, older, b"", []))
     holder = await scenario.add_peer("dora", scenario.serve)
     await scenario.announce_head(empty, behind, holder)
-    await wait_until(lambda: scenario.is_synced, "for the catalogue")
+    await wait_until(lambda: scenario.is_synced, "for the catalog")
     assert empty.closed is behind.closed is None
     assert scenario.request_counts["bert"] <= MAX_REQUESTS_IN_FLIGHT
     assert scenario.request_counts["cora"] <= MAX_REQUESTS_IN_FLIGHT
@@ -232,7 +232,7 @@ async def test_silent_peers_do_not_block_others(scenario: SyncScenario, monkeypa
     holder = await scenario.add_peer("dora", scenario.serve)
     silent = [await scenario.add_peer(name, lambda message, _: None) for name in ("bert", "cora")]
     await scenario.announce_head(*silent)
-    await wait_until(lambda: scenario.is_synced, "for the catalogue")
+    await wait_until(lambda: scenario.is_synced, "for the catalog")
     assert scenario.request_counts["bert"] == 1
     assert holder.closed is None
 
@@ -240,15 +240,15 @@ async def test_silent_peers_do_not_block_others(scenario: SyncScenario, monkeypa
 async def test_interrupted_sync_resumes_from_next_peer(scenario: SyncScenario) -> None:
     first = await scenario.add_peer("bert", lambda message, number: scenario.serve(message, 0) if number < 6 else None)
     await scenario.announce_head(first)
-    await wait_until(lambda: scenario.request_counts["bert"] >= 6, "for the half")
+    await wait_until(lambda: scenario.request_counts["bert"] >= 6, "for part of the catalog")
     await first._socket.close()
     first_chunks = scenario.chunks_sent["bert"]
     assert first_chunks >= 1
     second = await scenario.add_peer("cora", scenario.serve)
     await scenario.announce_head(second)
-    await wait_until(lambda: scenario.is_synced, "for the catalogue")
+    await wait_until(lambda: scenario.is_synced, "for the catalog")
     chunks = 256
-    assert scenario.chunks_sent["cora"] < chunks, "not all again"
+    assert scenario.chunks_sent["cora"] < chunks, "stored chunks must not be fetched again"
 
 
 # Busy peers
@@ -257,11 +257,11 @@ async def test_interrupted_sync_resumes_from_next_peer(scenario: SyncScenario) -
 async def test_permanently_busy_peer_does_not_block_sync(scenario: SyncScenario) -> None:
     busy_peer = await scenario.add_peer("bert", lambda message, _: BusyMessage(message.request, 60_000))
     await scenario.announce_head(busy_peer)
-    await wait_until(lambda: scenario.request_counts["bert"] == 1, "for the first question")
+    await wait_until(lambda: scenario.request_counts["bert"] == 1, "for the first request")
     other = await scenario.add_peer("cora", scenario.serve)
     await scenario.announce_head(other)
-    await wait_until(lambda: scenario.is_synced, "for the catalogue")
-    assert scenario.request_counts["bert"] == 1, "it was left alone, as it has asked for"
+    await wait_until(lambda: scenario.is_synced, "for the catalog")
+    assert scenario.request_counts["bert"] == 1, "the retry delay must be respected"
     assert busy_peer.closed is None
 
 
@@ -271,7 +271,7 @@ async def test_busy_peer_is_retried_after_its_delay(scenario: SyncScenario) -> N
 
     peer = await scenario.add_peer("bert", busy)
     await scenario.announce_head(peer)
-    await wait_until(lambda: scenario.is_synced, "for the catalogue")
+    await wait_until(lambda: scenario.is_synced, "for the catalog")
 
 
 async def test_stream_waiting_for_busy_peer_releases_its_slot(
@@ -280,7 +280,7 @@ async def test_stream_waiting_for_busy_peer_releases_its_slot(
     monkeypatch.setattr(scenario.anna.node.sync_scheduler, "_semaphore", asyncio.Semaphore(1))
     busy = await scenario.add_peer("bert", lambda message, _: BusyMessage(message.request, 60_000))
     await scenario.announce_head(busy)
-    await wait_until(lambda: scenario.request_counts["bert"] == 1, "for the question")
+    await wait_until(lambda: scenario.request_counts["bert"] == 1, "for the request")
     core = scenario.contexts["cora"]
     peer_catalog = SingleChunkCatalog(core, {b"k": encode({"title": "of cora"})})
     cora_head = peer_catalog.sign_head(time.time_ns() // 1_000)
@@ -306,7 +306,7 @@ async def test_stalled_sync_yields_its_slot(
     monkeypatch.setattr(trie_sync, "POLL_INTERVAL_S", 0.02)
     silent = await scenario.add_peer("bert", lambda message, _: None)
     await scenario.announce_head(silent)
-    await wait_until(lambda: scenario.request_counts["bert"] == 1, "for the question")
+    await wait_until(lambda: scenario.request_counts["bert"] == 1, "for the request")
     core = scenario.contexts["cora"]
     peer_catalog = SingleChunkCatalog(core, {b"k": encode({"title": "of cora"})})
     cora_head = peer_catalog.sign_head(time.time_ns() // 1_000)
@@ -321,7 +321,7 @@ async def test_stalled_sync_yields_its_slot(
     cora = await scenario.peers.enter_async_context(connect_peer(core, scenario.anna, reply))
     await cora.send(PushMessage([cora_head.signed.to_bytes()], [], []))
     if turn_ms == 10**9:  # Control: without time slices the silent peer holds the slot indefinitely.
-        await wait_until(lambda: scenario.anna.node.sync_scheduler._queued == 1, "for the line")
+        await wait_until(lambda: scenario.anna.node.sync_scheduler._queued == 1, "for the queue")
         assert scenario.anna.get_roots()[core.member_id] != peer_catalog.root
         await silent._socket.close()
     await wait_until(lambda: scenario.anna.get_roots()[core.member_id] == peer_catalog.root, "for the other stream")
@@ -344,7 +344,7 @@ async def test_catch_up_retries_busy_peer(tmp_path: Path) -> None:
             return BusyMessage(message.request, 20) if len(requests) < 3 else no_changes_response(message)
 
         async with connect_peer(core, anna, reply):
-            await wait_until(lambda: anna.phase is PublisherPhase.READY, "for the third answer")
+            await wait_until(lambda: anna.phase is PublisherPhase.READY, "for the third response")
             assert len(requests) == 3
         core.database.close()
         lock.release()
@@ -371,28 +371,28 @@ async def test_overload_returns_busy_but_block_requests_are_served(scenario: Syn
         await scenario.peers.enter_async_context(connect_peer(scenario.contexts[name], scenario.anna, _ignore))
         for name in names
     ]
-    await wait_until(lambda: len(scenario.anna.node.gossiper.get_connections()) == 3, "for the links")
-    await wait_until(lambda: gate.waiting == 0 and gate._active == 0, "for quiet")
+    await wait_until(lambda: len(scenario.anna.node.gossiper.get_connections()) == 3, "for the connections")
+    await wait_until(lambda: gate.waiting == 0 and gate._active == 0, "until idle")
     async with gate.turn(SlotHolder()), gate.turn(SlotHolder()):
         for peer in peers:
             await peer.send_requests(*[ChangesRequest(0, bytes(8), 0, bytes(32))] * 3, BlocksRequest(0, 0))
         # Block requests bypass the limiter, so membership can always be verified.
         await wait_until(
-            lambda: all(len(filter_received(peer, BlocksResponse)) == 1 for peer in peers), "for the pages"
+            lambda: all(len(filter_received(peer, BlocksResponse)) == 1 for peer in peers), "for the blocks"
         )
         if bounded:
             await wait_until(
-                lambda: sum(len(filter_received(peer, BusyMessage)) for peer in peers) == 7, "for the others"
+                lambda: sum(len(filter_received(peer, BusyMessage)) for peer in peers) == 7, "for the Busy responses"
             )
             retry = [entry.retry_ms for peer in peers for entry in filter_received(peer, BusyMessage)]
             assert all(100 <= entry <= 60_000 for entry in retry)
-            assert len(set(retry)) > 1, "not in step"
+            assert len(set(retry)) > 1, "retry delays should be jittered"
         else:
-            await wait_until(lambda: gate.waiting == 9, "for a line of nine")
+            await wait_until(lambda: gate.waiting == 9, "for nine queued requests")
             assert not any(filter_received(peer, BusyMessage) for peer in peers)
     answered = 2 if bounded else 9
     await wait_until(
-        lambda: sum(len(filter_received(peer, ChangesResponse)) for peer in peers) == answered, "for the line"
+        lambda: sum(len(filter_received(peer, ChangesResponse)) for peer in peers) == answered, "for the queue to drain"
     )
 
 
@@ -416,7 +416,7 @@ async def test_author_is_asked_last_in_large_coop(
     for name in ("bert", "cora", "dora"):
         await scenario.add_peer(name, scenario.serve)
     node = scenario.anna.node
-    await wait_until(lambda: len(node.gossiper.get_connections()) == 3, "for the links")
+    await wait_until(lambda: len(node.gossiper.get_connections()) == 3, "for the connections")
     by_name = {name: node.gossiper.get_connections()[core.member_id] for name, core in scenario.contexts.items()}
     for offering in (["dora"], ["dora", "bert"]):
         order = node.rank_sync_peers(scenario.author.member_id, [by_name[name] for name in offering])
@@ -424,7 +424,7 @@ async def test_author_is_asked_last_in_large_coop(
         assert order == [by_name[name] for name in expected]
     by_name["dora"].session.is_unresponsive = True
     assert node.rank_sync_peers(scenario.author.member_id, [by_name["dora"]])[-1] is by_name["dora"], (
-        "it has fallen silent"
+        "a silent peer is asked last"
     )
 
 
@@ -432,7 +432,7 @@ async def test_full_replicas_are_preferred_over_scoped_and_light(scenario: SyncS
     for name in ("bert", "cora", "dora"):
         await scenario.add_peer(name, scenario.serve)
     node = scenario.anna.node
-    await wait_until(lambda: len(node.gossiper.get_connections()) == 3, "for the links")
+    await wait_until(lambda: len(node.gossiper.get_connections()) == 3, "for the connections")
     bert, cora, dora = (
         node.gossiper.get_connections()[scenario.contexts[name].member_id] for name in ("bert", "cora", "dora")
     )
@@ -448,7 +448,7 @@ async def test_author_is_not_asked_while_others_have_the_state(
     monkeypatch.setattr(trie_sync, "MAX_PARALLEL_PEERS", 2)
     peers = [await scenario.add_peer(name, scenario.serve) for name in ("bert", "cora", "dora")]
     await scenario.announce_head(*peers[1:])
-    await wait_until(lambda: scenario.is_synced, "for the catalogue")
+    await wait_until(lambda: scenario.is_synced, "for the catalog")
     assert scenario.request_counts["bert"] == 0
 
 
@@ -462,11 +462,11 @@ async def test_head_with_wrong_record_count_is_reported_as_author_fault(scenario
     )
     peer = await scenario.add_peer("bert", scenario.serve)
     await scenario.announce_head(peer)
-    await wait_until(lambda: scenario.is_synced, "for the catalogue, which is kept all the same")
+    await wait_until(lambda: scenario.is_synced, "for the catalog, which is stored anyway")
     status = (await scenario.anna.node.read(founding.show_status, scenario.anna.context))[0]
     (fault,) = status["faults"]
     assert fault["member"] == scenario.author.member_id.hex()
-    assert f"says {RECORDS + 1} records" in fault["why"]
+    assert f"declares {RECORDS + 1} records" in fault["why"]
     assert peer.closed is None
 
 
@@ -521,11 +521,11 @@ async def test_delta_decompression_is_bounded(
     await wait_until(lambda: scenario.anna.get_roots()[scenario.author.member_id] == first.root, "for the first state")
     await scenario.announce_head(bert)
     if how == "one segment":
-        await wait_until(lambda: bert.closed is not None, "for the end")
+        await wait_until(lambda: bert.closed is not None, "for the disconnect")
         assert bert.bye_reason == "too_large"
-        assert unpacked == [], "it was given up at the bound"
+        assert unpacked == [], "decompression stopped at the limit"
     else:
-        await wait_until(lambda: scenario.is_synced, "for the walk")
+        await wait_until(lambda: scenario.is_synced, "for the trie sync")
         assert bert.closed is None
 
 

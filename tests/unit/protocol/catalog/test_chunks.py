@@ -47,7 +47,7 @@ def test_single_record_is_read_from_its_segment_of_a_large_chunk() -> None:
     key, value = records[7]
     assert chunks.read_chunk_value(packed, b"nobody's", sha256(value).digest(), 0.0) is None
     assert chunks.read_chunk_value(chunks.encode_chunk(records[:9]), key, sha256(value).digest(), 0.8) is None, (
-        "it has no parts"
+        "a small chunk has no segments"
     )
 
 

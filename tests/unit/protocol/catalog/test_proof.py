@@ -144,18 +144,18 @@ def claim_leaf_sized_node(row: list[Any]) -> None:
 
 
 TAMPERED: list[tuple[str, Change]] = [
-    ("a collection less", lambda row: row[1].pop()),
+    ("missing collection", lambda row: row[1].pop()),
     ("collections out of order", lambda row: row[1].reverse()),
-    ("a collection twice", lambda row: row[1].append(row[1][-1])),
-    ("a level less", lambda row: row[2].pop()),
-    ("a level twice", lambda row: row[2].append(row[2][-1])),
-    ("an entry cut off", lambda row: row.__setitem__(3, row[3][:-68])),
-    ("an entry cut through", lambda row: row.__setitem__(3, row[3][:-1])),
+    ("duplicate collection", lambda row: row[1].append(row[1][-1])),
+    ("missing level", lambda row: row[2].pop()),
+    ("duplicate level", lambda row: row[2].append(row[2][-1])),
+    ("missing entry", lambda row: row.__setitem__(3, row[3][:-68])),
+    ("truncated entry", lambda row: row.__setitem__(3, row[3][:-1])),
     ("entries out of order", swap_entries),
     ("no entries", lambda row: row.__setitem__(3, b"")),
-    ("a node that would be a leaf", claim_leaf_sized_node),
-    ("a node with fewer records than its child", lambda row: row[2][0].__setitem__(0, 17)),
-    ("a node with fewer bytes than its child", lambda row: row[2][0].__setitem__(1, 1)),
+    ("inner node of leaf size", claim_leaf_sized_node),
+    ("node with fewer records than its child", lambda row: row[2][0].__setitem__(0, 17)),
+    ("node with fewer bytes than its child", lambda row: row[2][0].__setitem__(1, 1)),
 ]
 
 

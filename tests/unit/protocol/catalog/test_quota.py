@@ -66,7 +66,7 @@ def test_request_passes_after_the_reported_wait(per_minute: int, burst: int, cos
     for cost in costs:
         wait_ms = bucket.try_consume(now_ms, cost)
         if wait_ms:
-            assert bucket.try_consume(now_ms + wait_ms - 1, cost) > 0, "and not a millisecond earlier"
+            assert bucket.try_consume(now_ms + wait_ms - 1, cost) > 0, "the request must not pass a millisecond earlier"
             now_ms += wait_ms
             assert bucket.try_consume(now_ms, cost) == 0
 
@@ -153,9 +153,9 @@ def test_default_quota_allows_performance_targets() -> None:
     account = AuthorRateLimiter(ACTIVE_QUOTA, 0)
     assert account.try_consume(0, get_head_cost(distributor)) == 0
     assert account.try_consume(0, get_head_cost(make_head(ops_count=1_000, ops_bytes=300_000))) == 0, (
-        "and goes on at once"
+        "the next head passes immediately"
     )
-    assert account.try_consume(0, get_head_cost(distributor)) == 0, "or says it all again"
+    assert account.try_consume(0, get_head_cost(distributor)) == 0, "a full republish passes too"
 
 
 def test_member_at_100_times_quota_is_throttled_to_quota() -> None:
@@ -193,7 +193,7 @@ def test_cost_is_charged_entirely_or_not_at_all() -> None:
     assert account.get_limiting_bucket(0, QuotaCost(heads=1, ops=1_000)) == "ops"
     burst = ACTIVE_QUOTA.heads_a_minute * HEADS_BURST_MS // MINUTE_MS
     assert [account.try_consume(0, QuotaCost(heads=1)) for _ in range(burst)] == [0] * burst, (
-        "none of them was lost to the other"
+        "the rejected request must not consume head tokens"
     )
     assert account.try_consume(0, QuotaCost(heads=1)) > 0
     assert account.get_limiting_bucket(0, QuotaCost(heads=1)) == "heads"

@@ -81,7 +81,9 @@ def test_interoperates_with_reference_hpke() -> None:
     )
 
 
-@pytest.mark.skipif(not VECTORS.is_dir(), reason="shared: the published vectors are not beside the repository")
+@pytest.mark.skipif(
+    not VECTORS.is_dir(), reason="shared: the RFC 9180 vectors are not available next to the repository"
+)
 def test_reference_hpke_matches_rfc_9180_vectors() -> None:
     vectors = json.loads((VECTORS / "base-x25519.json").read_bytes())
     (vector,) = [

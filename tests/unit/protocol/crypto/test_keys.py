@@ -170,7 +170,7 @@ def load_published_vectors() -> dict[tuple[str, int], tuple[str, str, str]]:
     return cases
 
 
-@pytest.mark.skipif(not VECTORS.is_dir(), reason="shared: the published vectors are not beside the repository")
+@pytest.mark.skipif(not VECTORS.is_dir(), reason="shared: the published vectors were not found next to the repository")
 def test_published_vectors_get_strict_verdict() -> None:
     rows = json.loads((VECTORS / "ed25519-strict" / "accept.json").read_bytes())["rows"]
     assert len(rows) == len(load_published_vectors()) == 163

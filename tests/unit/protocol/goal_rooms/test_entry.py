@@ -120,7 +120,7 @@ def test_changes_are_counted_without_decoding() -> None:
     for number in (1, 15, 16, 64):
         assert entry.count_changes(entry.encode_payload([{}] * number, SALT)) == number
     assert [entry.count_changes(payload) for payload in (b"", SALT, SALT + encode({}))] == [0, 0, 0]
-    assert entry.count_changes(SALT + b"\xdc\xff\xff") == 64, "a false word fills no room"
+    assert entry.count_changes(SALT + b"\xdc\xff\xff") == 64, "a forged count is capped"
 
 
 def test_payload_needs_salt_and_has_same_limit_when_packed_and_read() -> None:

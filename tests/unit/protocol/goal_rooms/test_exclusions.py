@@ -41,7 +41,7 @@ def test_entry_under_an_older_key_is_superseded() -> None:
     assert replica.get_rejections(replica.write_entry(EXPERT, COMMENT)) == [None]
     concurrent = late.write_entry(SELLER, COMMENT)
     replica.merge(late)
-    assert replica.get_rejections(concurrent) == [None], "written before, and late"
+    assert replica.get_rejections(concurrent) == [None], "written before the key change and delivered late"
 
 
 def test_stolen_key_entries_are_superseded_after_key_change() -> None:
@@ -53,7 +53,7 @@ def test_stolen_key_entries_are_superseded_after_key_change() -> None:
     replica.merge(thief)
     more = thief.write_entry(SELLER, {"do": "leave", "why": ""})
     replica.merge(thief)
-    assert replica.get_rejections(seen) == [None], "what the member had written itself stays"
+    assert replica.get_rejections(seen) == [None], "the member's own entries remain valid"
     assert replica.get_rejections(stolen) == replica.get_rejections(more) == [RejectionReason.SUPERSEDED]
     assert (
         replica.get_rejections(replica.write_entry(SELLER, COMMENT, epoch=NEXT_KEY_EPOCH))
@@ -79,7 +79,7 @@ def test_key_change_forged_by_thief_is_overridden() -> None:
     assert copy_replica(replica).get_rejections(own) == [None]
     merged = copy_replica(replica)
     merged.merge(thief)
-    assert merged.get_rejections(own) == [RejectionReason.SUPERSEDED], "for now"
+    assert merged.get_rejections(own) == [RejectionReason.SUPERSEDED], "superseded until the member changes keys again"
     replica.write_entry(SELLER, NEW_KEY, epoch=3 * NEXT_KEY_EPOCH)
     replica.merge(thief)
     assert replica.get_rejections(own) == [None]
@@ -111,7 +111,7 @@ def test_repeated_key_change_keeps_previously_seen_entries() -> None:
     assert (replica.get_rejections(own), replica.get_rejections(stolen)) == ([None], [RejectionReason.SUPERSEDED])
     before = copy_replica(replica)
     replica.write_entry(SELLER, NEW_KEY, epoch=NEXT_KEY_EPOCH)
-    assert reduce_incrementally(before, replica) is None, "it has seen the stolen one"
+    assert reduce_incrementally(before, replica) is None, "the new key change has seen the stolen entry"
     assert replica.get_rejections(stolen) == [None]
 
 

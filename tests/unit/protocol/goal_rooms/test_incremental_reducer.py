@@ -36,7 +36,7 @@ def reduce_incrementally(before: RoomReplica, after: RoomReplica) -> tuple[Causa
     room = room_reducer.reduce_incrementally(
         previous_room, causal, after.payloads, causal.order[len(previous_order.order) :]
     )
-    assert previous_room == before.room, "others may look at it still"
+    assert previous_room == before.room, "the previous room may still be in use"
     if room is None:
         return None
     assert room == after.room
@@ -53,7 +53,7 @@ def test_incremental_reduce_matches_full_reduce(steps: list[Any]) -> None:
             PARTICIPANTS[node_index], CHANGE_FACTORIES[change_index](nodes[node_index], a, b)
         )
         result = reduce_incrementally(before, nodes[node_index])
-        assert result is not None, "who has seen everything writes what comes last"
+        assert result is not None, "an author who has seen everything writes the last entry"
         assert result[0].has_seen_all(entry.entry_id)
         if is_delivered:
             before = copy_replica(nodes[a])
@@ -92,7 +92,7 @@ def test_concurrent_removal_requires_full_reduce() -> None:
     merged = copy_replica(replica)
     merged.merge(offline)
     before = copy_replica(merged)
-    assert not merged.room.items, "nobody had seen it before its author was gone"
+    assert not merged.room.items, "the task was not seen before its author was removed"
     for entry_id in [
         entry_id
         for entry_id, entry in offline.entries.items()

@@ -605,7 +605,7 @@ def test_circular_task_dependency_is_rejected() -> None:
     assert replica.put_item(BUYER, TASK, 0, title="0", add=depends_on(1)) is None
     assert replica.put_item(BUYER, TASK, 2, title="2", add=depends_on(0)) is None
     assert replica.put_item(BUYER, TASK, 1, title="1", add=depends_on(3, 2)) is RejectionReason.CIRCULAR
-    assert item_key(1) not in replica.room.items, "made whole or not at all"
+    assert item_key(1) not in replica.room.items, "a rejected change must not be partly applied"
     assert replica.put_item(BUYER, TASK, 1, title="1", add=depends_on(3)) is None
     assert replica.put_item(BUYER, TASK, 0, gone=True) is None
     assert replica.put_item(BUYER, TASK, 1, add=depends_on(2)) is RejectionReason.CIRCULAR
@@ -660,12 +660,12 @@ def test_dependency_links_are_limited_per_member() -> None:
     for first in range(0, len(changes), 50):
         assert set(replica.get_rejections(replica.write_entry(SELLER, *changes[first : first + 50]))) == {None}
     assert replica.put_item(SELLER, TASK, 1, add=depends_on(200)) is RejectionReason.TOO_MUCH
-    assert replica.put_item(SELLER, TASK, 1, add=depends_on(0)) is None, "it is there already"
+    assert replica.put_item(SELLER, TASK, 1, add=depends_on(0)) is None, "an existing link does not count again"
     assert replica.put_item(SELLER, TASK, 1, drop=depends_on(0)) is None
     assert replica.put_item(SELLER, TASK, 1, add=depends_on(0)) is RejectionReason.TOO_MUCH, (
-        "or it could go on for ever"
+        "dropping a link does not restore the allowance"
     )
-    assert replica.put_item(BUYER, TASK, 1, add=depends_on(200)) is None, "nobody fills the plan for others"
+    assert replica.put_item(BUYER, TASK, 1, add=depends_on(200)) is None, "the limit is per member"
 
 
 # Limits
@@ -690,7 +690,7 @@ def test_room_admits_at_most_500_participants_in_total() -> None:
         replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "who": make_guest(500)}) is RejectionReason.TOO_MUCH
     )
     assert replica.apply_change(BUYER, "invite", **{**INVITE_FIELDS, "who": make_guest(7)}) is None, (
-        "who was here can come back"
+        "a former participant can return"
     )
 
 

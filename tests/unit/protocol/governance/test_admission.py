@@ -86,18 +86,18 @@ INVALID_ADMISSIONS: list[tuple[str, ActionFactory, RejectionReason]] = [
         RejectionReason.INVITATION_VOID,
     ),
     (
-        "of a stranger",
+        "invited by a non-member",
         lambda harness: harness.make_admit_action(APPLICANT, harness.make_invitation(make_member(51))),
         RejectionReason.INVITATION_VOID,
     ),
     (
-        "written by the newcomer",
+        "invited by the applicant",
         lambda harness: harness.make_admit_action(APPLICANT, harness.make_invitation(APPLICANT)),
         RejectionReason.INVITATION_VOID,
     ),
-    ("of a suspended member", admission_invited_by_suspended_member, RejectionReason.INVITATION_VOID),
-    ("of an associate", admission_invited_by_associate, RejectionReason.INVITATION_VOID),
-    ("another one than the application names", admission_with_other_invitation, RejectionReason.INVITATION_VOID),
+    ("invited by a suspended member", admission_invited_by_suspended_member, RejectionReason.INVITATION_VOID),
+    ("invited by an associate", admission_invited_by_associate, RejectionReason.INVITATION_VOID),
+    ("application names another invitation", admission_with_other_invitation, RejectionReason.INVITATION_VOID),
     (
         "forged",
         lambda harness: harness.make_admit_action(
@@ -106,28 +106,28 @@ INVALID_ADMISSIONS: list[tuple[str, ActionFactory, RejectionReason]] = [
         RejectionReason.BAD_SIGNATURE,
     ),
     (
-        "application forged",
+        "forged application",
         lambda harness: harness.make_admit_action(replace(APPLICANT, seed=derive_bytes("thief"))),
         RejectionReason.BAD_SIGNATURE,
     ),
     (
-        "application without the identity",
+        "application with another identity log",
         lambda harness: harness.make_admit_action(APPLICANT, log=make_member(51).log),
         RejectionReason.UNKNOWN_AUTHOR,
     ),
     ("application with a forked log", admission_with_forked_log, RejectionReason.IDENTITY_FROZEN),
     (
-        "application signed past the fork",
+        "application signed after the fork",
         lambda harness: admission_with_forked_log(harness, "A2", 1),
         RejectionReason.IDENTITY_FROZEN,
     ),
-    ("application of a member", lambda harness: harness.make_admit_action(harness.members[1]), RejectionReason.BAD_ACT),
-    ("parts exchanged", admission_with_swapped_fields, RejectionReason.UNKNOWN_KIND),
     (
-        "with a field too many",
-        lambda harness: {**harness.make_admit_action(APPLICANT), "more": 1},
-        RejectionReason.WRONG_SHAPE,
+        "applicant is already a member",
+        lambda harness: harness.make_admit_action(harness.members[1]),
+        RejectionReason.BAD_ACT,
     ),
+    ("swapped fields", admission_with_swapped_fields, RejectionReason.UNKNOWN_KIND),
+    ("extra field", lambda harness: {**harness.make_admit_action(APPLICANT), "more": 1}, RejectionReason.WRONG_SHAPE),
 ]
 
 
@@ -322,7 +322,7 @@ def test_applicant_needs_enough_attestations_for_every_criterion() -> None:
     harness.commit_block(make_attestation(harness, first, APPLICANT, "fair"))
     assert harness.admit(APPLICANT).is_member(APPLICANT.member_id)
     assert make_coop_with_criteria(0).admit(APPLICANT).is_member(APPLICANT.member_id), (
-        "where nobody need vouch, nobody is asked"
+        "no attestations are needed when attesters is 0"
     )
 
 
@@ -403,7 +403,7 @@ def test_attestations_about_non_members_are_limited_per_member() -> None:
             RejectionReason.BAD_SIGNATURE,
         ),
     ],
-    ids=["of oneself", "by a stranger", "of no criterion", "expired", "forged"],
+    ids=["about self", "by a non-member", "unknown criterion", "expired", "forged"],
 )
 def test_invalid_attestation_is_rejected(make: ActionFactory, reason: RejectionReason) -> None:
     harness = make_coop_with_criteria()

@@ -37,11 +37,11 @@ def get_non_leader(harness: CoopHarness) -> MemberSigner:
 
 
 INVALID_BLOCKS: list[tuple[str, Callable[[CoopHarness], Block], RejectionReason]] = [
-    ("the slot of its parent", lambda harness: harness.make_block(slot=1), RejectionReason.WRONG_SLOT),
-    ("another term of tellers", lambda harness: harness.make_block(teller_epoch=1), RejectionReason.WRONG_SLOT),
-    ("another parent", lambda harness: harness.make_block(parent=derive_bytes("parent")), RejectionReason.WRONG_PARENT),
+    ("same slot as parent", lambda harness: harness.make_block(slot=1), RejectionReason.WRONG_SLOT),
+    ("wrong teller epoch", lambda harness: harness.make_block(teller_epoch=1), RejectionReason.WRONG_SLOT),
+    ("wrong parent", lambda harness: harness.make_block(parent=derive_bytes("parent")), RejectionReason.WRONG_PARENT),
     (
-        "a teller whose turn it is not",
+        "teller is not the leader",
         lambda harness: harness.make_block(signer=get_non_leader(harness)),
         RejectionReason.WRONG_SECRETARY,
     ),
@@ -51,22 +51,14 @@ INVALID_BLOCKS: list[tuple[str, Callable[[CoopHarness], Block], RejectionReason]
         lambda harness: harness.make_block(signer=replace(harness.get_leader(), seed=derive_bytes("thief"))),
         RejectionReason.BAD_SIGNATURE,
     ),
+    ("time before parent", lambda harness: harness.make_block(time_ms=harness.now_ms - 1), RejectionReason.WRONG_TIME),
+    ("wrong state hash", lambda harness: harness.make_block(state=derive_bytes("state")), RejectionReason.WRONG_STATE),
     (
-        "a time before its parent",
-        lambda harness: harness.make_block(time_ms=harness.now_ms - 1),
-        RejectionReason.WRONG_TIME,
-    ),
-    (
-        "a state that does not follow",
-        lambda harness: harness.make_block(state=derive_bytes("state")),
-        RejectionReason.WRONG_STATE,
-    ),
-    (
-        "acts that its state does not show",
+        "actions not reflected in state",
         lambda harness: harness.make_block(actions=[harness.make_admit_action(NEWCOMER)]),
         RejectionReason.WRONG_STATE,
     ),
-    ("an act unknown here", lambda harness: harness.make_block(actions=[{"act": "expel"}]), RejectionReason.BAD_ACT),
+    ("unknown action", lambda harness: harness.make_block(actions=[{"act": "expel"}]), RejectionReason.BAD_ACT),
 ]
 
 
@@ -174,7 +166,7 @@ def test_final_votes_for_last_block_finalize_all_before_it() -> None:
     assert (after.slot, after.block_id, len(after.polls)) == (2, second.block_id, 1)
     assert after.is_member(NEWCOMER.member_id)
     assert [who for who, _ in after.new_identity_statements] == [NEWCOMER.member_id], (
-        "of all pages, not of the last alone"
+        "identities are collected from every block in the certificate"
     )
     harness = make_coop(4)
     with raises_rejection(RejectionReason.WRONG_PARENT):
@@ -197,8 +189,10 @@ def test_only_empty_blocks_follow_unfinalized_teller_change() -> None:
     with raises_rejection(RejectionReason.BAD_ACT):
         harness.make_block(harness.make_open_action(harness.make_proposal()), parent_state=state)
     empty = harness.advance_clock(days=400).make_block(parent_state=state)
-    assert empty.teller_epoch == 0, "the old tellers finish what they have begun"
-    assert harness.validate_block(empty, state).state_hash == state.state_hash, "not even time changes anything"
+    assert empty.teller_epoch == 0, "the old tellers finish their epoch"
+    assert harness.validate_block(empty, state).state_hash == state.state_hash, (
+        "scheduled effects must not apply either"
+    )
     with raises_rejection(RejectionReason.WRONG_SLOT):
         harness.make_block(parent_state=state)
         harness.validate_block(harness.make_block(parent_state=state, teller_epoch=1), state)

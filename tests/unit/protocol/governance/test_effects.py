@@ -167,7 +167,7 @@ def test_elected_member_holds_office_for_a_term_alongside_others() -> None:
     assert dict(harness.state.offices["board"])[harness.members[0].member_id] == first_ms + 300 * DAY_MS
     elect_members(harness, 0, days=300)
     assert dict(harness.state.offices["board"])[harness.members[0].member_id] == harness.now_ms + 300 * DAY_MS, (
-        "elected again"
+        "re-election renews the term"
     )
 
 

@@ -156,7 +156,7 @@ def test_recorded_key_overrides_later_discovered_fork() -> None:
     harness, keys, member_id = make_coop_with_key_history("A1 -> A2(r1), A1 -> A3(r0)")
     harness.identities[member_id] = keys.resolve(order=["A1", "A2"])
     harness.commit_block(make_key_action(keys, member_id, "A2"))
-    assert keys.format_log(keys.resolve()) == "A1 A3", "by itself the higher key would win"
+    assert keys.format_log(keys.resolve()) == "A1 A3", "without the block, the higher key would win"
     assert keys.format_log(keys.resolve("A2")) == "A1 A2"
     with raises_rejection(RejectionReason.NOT_SUCCESSOR):
         harness.commit_block(make_key_action(keys, member_id, "A3"))
@@ -309,7 +309,7 @@ EvidenceFactory = Callable[[CoopHarness, dict[str, SignedStatement]], Action]
             RejectionReason.BAD_ACT,
         ),
     ],
-    ids=["no contradiction", "of two", "half of it forged", "of a stranger", "about a page to come"],
+    ids=["no conflict", "different authors", "one statement forged", "non-member", "future slot"],
 )
 def test_invalid_evidence_is_rejected(make: EvidenceFactory, reason: RejectionReason) -> None:
     harness = make_coop(2)

@@ -132,7 +132,7 @@ def test_successful_appeal_delays_then_voids_expulsion() -> None:
     appeal = harness.open_poll("appeal", proposer=target, poll=poll.poll_id)
     assert target.member_id not in appeal.voters
     assert harness.advance_clock(days=5).commit_block().is_member(target.member_id), (
-        "the month is over, the appeal is not"
+        "the appeal period is over but the appeal is still open"
     )
     assert is_suspended(harness, target)
     for _ in range(2):
@@ -208,7 +208,7 @@ def test_appeal_voids_only_one_of_two_expulsions() -> None:
     for _ in range(2):
         harness.count_poll(appeal, "yyyy")
     assert harness.get_poll_result(first) is PollResult.VOID
-    assert is_suspended(harness, target), "the other one waits"
+    assert is_suspended(harness, target), "the other expulsion is still pending"
     harness.advance_clock(days=30).commit_block()
     assert harness.get_poll_result(second) is PollResult.PASSED
 
@@ -223,7 +223,7 @@ def test_reinstatement_ends_a_suspension() -> None:
     since_ms = harness.state.members[target.member_id].since_ms
     harness.enact("reinstate", member=target.member_id)
     assert harness.state.is_active(target.member_id)
-    assert harness.state.members[target.member_id].since_ms == since_ms, "it was a member all the time"
+    assert harness.state.members[target.member_id].since_ms == since_ms, "membership was never interrupted"
 
 
 def test_expelled_member_is_reinstated_as_newcomer() -> None:
@@ -268,7 +268,7 @@ def make_coop_with_key_history(notation: str) -> tuple[CoopHarness, IdentityScen
 def test_vote_replaces_lost_keys() -> None:
     harness, keys, target = make_coop_with_key_history("A1 -> A2(stranger e3)")
     foreign = keys.statements["A2"]
-    assert keys.format_log(keys.resolve()) == "A1", "by itself the new key has no right"
+    assert keys.format_log(keys.resolve()) == "A1", "the new key is not authorized without the vote"
     harness.enact("rekey", proposer=make_member(2), member=target.member_id, statement=to_wire(foreign))
     entry = harness.state.members[target.member_id]
     assert (entry.key, entry.epoch, entry.identity_id) == (foreign.key, 3, foreign.statement_id)

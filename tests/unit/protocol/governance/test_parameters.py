@@ -47,7 +47,7 @@ def test_one_decision_moves_number_by_at_most_one_step() -> None:
     assert parameters.get_allowed_range({}, "fee_bp") == (0, 100)
     assert parameters.get_allowed_range({"fee_bp": 450}, "fee_bp") == (350, 550)
     assert parameters.get_allowed_range({"fee_bp": 1_950}, "fee_bp") == (1_850, 2_000)
-    assert parameters.get_allowed_range({"seconders": 3}, "seconders") == (0, 20), "this one has no step"
+    assert parameters.get_allowed_range({"seconders": 3}, "seconders") == (0, 20), "this parameter has no step limit"
     for name in ("admission", "motto"):
         with raises_rejection(RejectionReason.OUT_OF_RANGE):
             parameters.get_allowed_range({}, name)

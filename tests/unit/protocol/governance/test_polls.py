@@ -118,7 +118,7 @@ def test_conflicting_ballots_are_ignored_until_a_later_revision() -> None:
     doubled = polls.tally_ballots(MOTION, conflicting)
     assert (doubled.count.voters, doubled.equivocator_count) == (0, 1)
     assert polls.tally_ballots(MOTION, [conflicting[0], conflicting[0]]).count.voters == 1, (
-        "one ballot that came twice is one"
+        "a ballot delivered twice counts once"
     )
     resolved = polls.tally_ballots(MOTION, [*conflicting, make_ballot(voter, "yes", revision=2)])
     assert (get_yes_no_counts(resolved), resolved.equivocator_count) == ((1, 0), 0)
@@ -173,7 +173,7 @@ def test_ballot_needs_eligible_voter_and_valid_choice() -> None:
 def test_tie_break_order_is_a_permutation_seeded_by_parent_block() -> None:
     orders = {polls.draw_tie_break_order(derive_bytes(seed), 5) for seed in range(50)}
     assert all(sorted(order) == [0, 1, 2, 3, 4] for order in orders)
-    assert {order[0] for order in orders} == {0, 1, 2, 3, 4}, "everybody may come first"
+    assert {order[0] for order in orders} == {0, 1, 2, 3, 4}, "every option can come first"
     assert polls.draw_tie_break_order(derive_bytes(1), 5) == polls.draw_tie_break_order(derive_bytes(1), 5)
     assert polls.draw_tie_break_order(derive_bytes(1), 0) == ()
 
@@ -286,7 +286,9 @@ def test_late_reversal_extends_poll_once() -> None:
         None,
         None,
     )
-    assert apply_count(extended, "nnnnyyy")[1] is PollResult.REJECTED, "it has turned again, and that is that"
+    assert apply_count(extended, "nnnnyyy")[1] is PollResult.REJECTED, (
+        "a second reversal does not extend the poll again"
+    )
     # Without the interim count, the late votes would have decided the poll.
     assert apply_count(replace(counted, last_count=None), "nnyyy")[0].enact_at_ms == CLOSES_MS
 
@@ -303,7 +305,7 @@ def test_poll_missing_quorum_is_reopened_once() -> None:
     assert (reopened.is_reopened, reopened.closes_at_ms, outcome) == (True, now_ms + 7 * DAY_MS, None)
     assert apply_count(reopened, "y")[1] is PollResult.NO_QUORUM
     carried, _ = apply_count(reopened, "yy")
-    assert carried.enact_at_ms == reopened.closes_at_ms, "and not extended once more"
+    assert carried.enact_at_ms == reopened.closes_at_ms, "a reopened poll is not extended"
 
 
 def test_passed_poll_waits_for_timelock() -> None:

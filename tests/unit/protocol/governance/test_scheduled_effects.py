@@ -15,7 +15,7 @@ def test_idle_coop_has_nothing_scheduled() -> None:
     assert scheduled_effects.next_due_ms(harness.state) is None
     assert scheduled_effects.apply_due_effects(harness.state) is harness.state
     harness.open_poll()
-    assert scheduled_effects.next_due_ms(harness.state) is None, "a count needs ballots, and an act"
+    assert scheduled_effects.next_due_ms(harness.state) is None, "a count needs ballots and an action"
 
 
 def test_every_expiry_schedules_a_block() -> None:
@@ -48,7 +48,7 @@ def test_expired_attestations_are_pruned() -> None:
     first, second, third = harness.members
     harness.commit_block(make_attestation(harness, first, third, days=5))
     harness.commit_block(make_attestation(harness, second, third, days=6))
-    assert scheduled_effects.next_due_ms(harness.state) is None, "no page is written for it alone"
+    assert scheduled_effects.next_due_ms(harness.state) is None, "an expiring attestation does not schedule a block"
     harness.advance_clock(days=5).commit_block()
     assert [attestation.attester_id for attestation in harness.state.attested[third.member_id, "local"]] == [
         second.member_id
@@ -120,7 +120,7 @@ def test_member_missing_all_polls_for_six_months_becomes_dormant() -> None:
     assert get_dormant_indexes(harness) == []
     hold_poll_without(harness, 0, 1)
     assert get_dormant_indexes(harness) == [0]
-    assert len(harness.open_poll().voters) == 3, "it counts for no quorum any more"
+    assert len(harness.open_poll().voters) == 3, "a dormant member does not count toward the quorum"
 
 
 def test_burst_of_polls_makes_nobody_dormant() -> None:

@@ -92,7 +92,9 @@ def test_elected_tellers_come_first_then_longest_serving_members() -> None:
     assert len(set(harness.state.tellers) & founders) == 2
     assert set(elected) < set(harness.state.tellers)
     dormant = replace(harness.state.members[elected[0]], status=DORMANT)
-    assert elected[0] not in harness.state.with_member(dormant).tellers, "its seat is for others meanwhile"
+    assert elected[0] not in harness.state.with_member(dormant).tellers, (
+        "a dormant teller's seat goes to another member"
+    )
     equivocator = min(founders & set(harness.state.tellers))
     after = harness.state.with_member(replace(harness.state.members[equivocator], fault_slot=1))
     assert equivocator not in after.tellers
@@ -236,10 +238,10 @@ def test_poll_line_includes_signed_proposal() -> None:
 
 
 ROOT = Path(__file__).resolve().parents[4]
-SCRIPT = """
-from tests.unit.protocol.governance.test_state import grown
-print(grown().roster.state_hash.hex(), grown().roster.page_id.hex())
-"""
+SCRIPT = (
+    "\nfrom tests.unit.protocol.governance.test_state import make_populated_coop\nstate = "
+    "make_populated_coop().state\nprint(state.state_hash.hex(), state.block_id.hex())\n"
+)
 
 
 def test_state_hash_is_independent_of_python_hash_seed() -> None:

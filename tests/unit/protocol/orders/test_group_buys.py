@@ -31,7 +31,7 @@ def test_group_buy_round_trips_as_record() -> None:
     ):
         value = records.encode_record(GROUP_BUY, b"oil-1", group_buy.to_record())
         assert group_buys.parse_group_buy(records.decode_record(GROUP_BUY, b"oil-1", value)) == group_buy
-    assert records.get_stream_number(GROUP_BUY) == 1, "for members only"
+    assert records.get_stream_number(GROUP_BUY) == 1, "group buys are visible to members only"
     with raises_rejection(RejectionReason.RECORD_VALUE):
         records.encode_record(GROUP_BUY, b"oil-1", make_group_buy().to_record() | {"state": "dreaming"})
     with raises_rejection(RejectionReason.RECORD_KEY):
@@ -106,7 +106,7 @@ def test_pieces_and_amounts_are_allocated_without_remainder(
 def test_shortfall_is_shared_proportionally() -> None:
     assert group_buys.allocate_pieces(24, [0, 10, 10, 10]) == [0, 8, 8, 8]
     assert group_buys.allocate_pieces(12, [1, 6, 7]) == [1, 5, 6]
-    assert group_buys.allocate_pieces(24, [0, 10, 10]) == [4, 10, 10], "what nobody wanted is the organiser's"
+    assert group_buys.allocate_pieces(24, [0, 10, 10]) == [4, 10, 10], "the surplus goes to the organizer"
 
 
 def make_quote(*lines: tuple[str, int, int], fee_minor: int = 0) -> dict[str, Any]:
@@ -131,8 +131,15 @@ def make_quote(*lines: tuple[str, int, int], fee_minor: int = 0) -> dict[str, An
         (make_quote(("oil-1", 5, 100), ("water", 1, 100)), False),
     ],
     ids=[
-        *("as agreed", "one unit of rounding", "two units", "with delivery", "dear delivery", "fewer"),
-        *("fewer and dearer", "more", "something else", "something else beside it"),
+        *(
+            "as agreed",
+            "one minor unit of rounding",
+            "two minor units over",
+            "with shipping",
+            "shipping too expensive",
+            "fewer",
+        ),
+        *("fewer at a higher price", "more", "different item", "additional item"),
     ],
 )
 def test_share_quote_must_not_exceed_agreed_unit_price(offered: dict[str, Any], is_agreed: bool) -> None:

@@ -33,7 +33,7 @@ def test_peer_unaware_of_key_change_is_excused(log_synced: bool) -> None:
 def test_peer_on_other_branch_of_fork_is_excused(log_synced: bool) -> None:
     notation = "A1 -> A2(r1), A1 -> A3(paper)"
     scenario = IdentityScenario(notation)
-    assert scenario.format_log(scenario.resolve()) == "A1 A3", "the branch of A2 has lost"
+    assert scenario.format_log(scenario.resolve()) == "A1 A3", "the branch of A2 must have lost"
     assert classify_signature(notation, "A2", 1, log_synced=log_synced) is EXCUSED
 
 
@@ -118,4 +118,6 @@ def test_state_clock_and_version_dependent_reasons_prove_nothing() -> None:
     }
     assert not IDENTITY_FAULTS & (state_dependent | version_dependent)
     assert ENCODING_FAULTS < IDENTITY_FAULTS
-    assert RejectionReason.BAD_SIGNATURE not in misbehavior.ENCODING_FAULTS, "that takes an identity log"
+    assert RejectionReason.BAD_SIGNATURE not in misbehavior.ENCODING_FAULTS, (
+        "proving a bad signature requires an identity log"
+    )

@@ -587,7 +587,7 @@ def test_graft_timeout_adapts_to_tree_latency() -> None:
     assert tree.next_deadline() == 2000 + MIN_GRAFT_TIMEOUT_MS + 2 * (250 - 250 // 16)
     tree.broadcast(make_item(3), "parent", 9000)
     tree.receive("a", HaveMessage(short_id(4)), 9000)
-    assert tree.next_deadline() == 9000 + MAX_GRAFT_TIMEOUT_MS, "it has a bound"
+    assert tree.next_deadline() == 9000 + MAX_GRAFT_TIMEOUT_MS, "the timeout is capped"
 
 
 def test_graft_timeout_also_adapts_to_direct_pushes_from_authors() -> None:

@@ -131,8 +131,8 @@ def test_deselected_collection_is_left_unchanged() -> None:
         make_author_catalog().sign_head(AUTHOR), replica.summaries(), replica.summary, select_collections("stock")
     )
     run_sync(sync, replica, make_author_catalog().serve)
-    assert set(replica.collections["listing"]) == set(make_listings(5)), "dropping it is the caller's part"
-    assert "old" not in replica.collections, "it is no longer in the state, so it goes"
+    assert set(replica.collections["listing"]) == set(make_listings(5)), "the caller is responsible for dropping it"
+    assert "old" not in replica.collections, "a collection removed from the state is deleted"
     assert set(sync.skipped_collections) == {"listing"}
 
 
@@ -296,12 +296,12 @@ def modify_last_chunk(
 
 CHUNK_FORGERIES: list[tuple[str, Tamper, RejectionReason]] = [
     (
-        "another value",
+        "changed value",
         tamper_with_items(lambda i: modify_last_chunk(i, lambda r: [*r[:-1], (r[-1][0], b"x")])),
         RejectionReason.CHUNK_MISMATCH,
     ),
     (
-        "a record less",
+        "missing record",
         tamper_with_items(lambda i: modify_last_chunk(i, lambda r: r[:-1])),
         RejectionReason.CHUNK_MISMATCH,
     ),
@@ -311,17 +311,13 @@ CHUNK_FORGERIES: list[tuple[str, Tamper, RejectionReason]] = [
         tamper_with_items(lambda i: modify_last_chunk(i, lambda r: r[::-1])),
         RejectionReason.CHUNK_MISMATCH,
     ),
-    ("chunks exchanged", tamper_with_items(lambda i: i[-1].__setitem__(2, i[0][2])), RejectionReason.CHUNK_MISMATCH),
-    ("bytes that are no chunk", tamper_with_items(lambda i: i[-1].__setitem__(2, b"junk")), RejectionReason.MALFORMED),
+    ("swapped chunks", tamper_with_items(lambda i: i[-1].__setitem__(2, i[0][2])), RejectionReason.CHUNK_MISMATCH),
+    ("garbage chunk", tamper_with_items(lambda i: i[-1].__setitem__(2, b"junk")), RejectionReason.MALFORMED),
     ("no items", lambda _, response: replace(response, items=[]), RejectionReason.CHUNK_MISMATCH),
+    ("unrequested subtree", tamper_with_items(lambda i: i[-1].__setitem__(0, "0123")), RejectionReason.CHUNK_MISMATCH),
+    ("duplicate subtree", tamper_with_items(lambda i: i.append(i[0])), RejectionReason.CHUNK_MISMATCH),
     (
-        "a subtree that was not asked for",
-        tamper_with_items(lambda i: i[-1].__setitem__(0, "0123")),
-        RejectionReason.CHUNK_MISMATCH,
-    ),
-    ("the same subtree twice", tamper_with_items(lambda i: i.append(i[0])), RejectionReason.CHUNK_MISMATCH),
-    (
-        "a leaf passed off as a node",
+        "leaf presented as inner node",
         tamper_with_items(
             lambda i: i[-1].__setitem__(slice(1, 3), [0, [[1, 1, derive_bytes("x")]] + [[0, 0, bytes(32)]] * 15])
         ),
@@ -343,31 +339,31 @@ def move_count(rows: list[list[Any]]) -> None:
 
 NODE_FORGERIES: list[tuple[str, Tamper, RejectionReason]] = [
     (
-        "another hash",
+        "wrong hash",
         tamper_with_node(lambda rows: rows[5].__setitem__(2, derive_bytes("lie"))),
         RejectionReason.CHUNK_MISMATCH,
     ),
-    ("another count", tamper_with_node(lambda rows: rows[5].__setitem__(0, 1)), RejectionReason.CHUNK_MISMATCH),
-    ("another size", tamper_with_node(lambda rows: rows[5].__setitem__(1, 1)), RejectionReason.CHUNK_MISMATCH),
+    ("wrong count", tamper_with_node(lambda rows: rows[5].__setitem__(0, 1)), RejectionReason.CHUNK_MISMATCH),
+    ("wrong size", tamper_with_node(lambda rows: rows[5].__setitem__(1, 1)), RejectionReason.CHUNK_MISMATCH),
     (
-        "a size that no integer holds",
+        "overflowing size",
         tamper_with_node(lambda rows: [row.__setitem__(1, 2**64 - 1) for row in rows]),
         RejectionReason.CHUNK_MISMATCH,
     ),
     (
-        "a count that no integer holds",
+        "overflowing count",
         tamper_with_node(lambda rows: [row.__setitem__(0, 2**64 - 1) for row in rows]),
         RejectionReason.CHUNK_MISMATCH,
     ),
-    ("children exchanged", tamper_with_node(lambda rows: rows.reverse()), RejectionReason.CHUNK_MISMATCH),
-    ("a child said to be empty", tamper_with_node(move_count), RejectionReason.CHUNK_MISMATCH),
+    ("swapped children", tamper_with_node(lambda rows: rows.reverse()), RejectionReason.CHUNK_MISMATCH),
+    ("child claimed to be empty", tamper_with_node(move_count), RejectionReason.CHUNK_MISMATCH),
     (
-        "an empty child said to hold records",
+        "empty child claimed to have records",
         tamper_with_node(lambda rows: rows[5].__setitem__(2, bytes(32))),
         RejectionReason.CHUNK_MISMATCH,
     ),
     (
-        "too few records for a node",
+        "too few records for an inner node",
         tamper_with_node(lambda rows: [row.__setitem__(0, 1) for row in rows]),
         RejectionReason.CHUNK_MISMATCH,
     ),

@@ -218,7 +218,7 @@ def make_listing_request(*numbers: int) -> tuple[SetReconciler, ReconcileRequest
         [[b"\x00\x01", DIFFERENCE, [make_ids("theirs", 1)[0], b""]], [b"", SKIP, None]],
         [[b"", DIFFERENCE, [b"", bytes(8)]]],
     ],
-    ids=["id out of its range", "id of a difference out of its range", "needs what was not listed"],
+    ids=["ID outside its range", "difference ID outside its range", "requests an unlisted ID"],
 )
 def test_response_not_matching_request_is_rejected(rows: list[list[Any]]) -> None:
     reconciler, request = make_listing_request(1, 2, 3)

@@ -259,7 +259,7 @@ def test_request_window_shrinks_for_slow_peer_and_recovers() -> None:
             scheduler.requeue(request)
     assert counts[:4] == [4, 2, 1, 1]
     assert sizes[3] < sizes[2]
-    assert counts[4] == 1, "neither slow nor quick: nothing changes"
+    assert counts[4] == 1, "medium latency leaves the window unchanged"
     assert counts[-1] == 4
     assert scheduler._peers["anna"].max_prefixes == MAX_TRIE_PREFIXES
 
@@ -291,18 +291,18 @@ def test_slow_request_is_taken_over_once_and_first_response_wins() -> None:
     scheduler.add_peer("slow")
     scheduler.refill()
     (slow,) = scheduler.assign_requests(0)
-    assert scheduler.next_deadline() is None, "nobody has time"
+    assert scheduler.next_deadline() is None, "no idle peer can take over"
     scheduler.add_peer("other")
     assert scheduler.next_deadline() == HEDGE_AFTER_MS
     assert scheduler.assign_requests(HEDGE_AFTER_MS - 1) == []
     (takeover,) = scheduler.assign_requests(HEDGE_AFTER_MS)
     assert (takeover.connection, takeover.request) == ("other", slow.request)
     scheduler.add_peer("third")
-    assert scheduler.next_deadline() == 2 * HEDGE_AFTER_MS, "the first of the two is not taken over again"
+    assert scheduler.next_deadline() == 2 * HEDGE_AFTER_MS, "the original request is not taken over twice"
     assert scheduler.on_response(takeover, 1_500)
     sync.receive(takeover.request, source_catalog().serve(takeover.request))
     scheduler.mark_processed()
-    assert not scheduler.on_response(slow, 2_000), "somebody was quicker"
+    assert not scheduler.on_response(slow, 2_000), "another peer responded first"
     assert sync.receive(slow.request, source_catalog().serve(slow.request)) == []
 
 
@@ -363,7 +363,7 @@ def test_response_from_dropped_peer_still_counts() -> None:
     scheduler.add_peer("bert")
     scheduler.refill()
     assert [pending.request.collection for pending in scheduler.assign_requests(5)] == ["listing"], (
-        "what was put back is not asked again"
+        "the requeued request is not sent again"
     )
     scheduler.requeue(assignment.request)
     assert scheduler.assign_requests(5) == []

@@ -123,12 +123,12 @@ def test_handshake_requires_current_key_after_rotation() -> None:
 
 
 HELLO_FAULTS: list[tuple[str, dict[str, Any], RejectionReason]] = [
-    ("another version", {"version": 2}, RejectionReason.WRONG_VERSION),
-    ("another co-op", {"coop_id": OTHER_COOP}, RejectionReason.WRONG_COOP),
-    ("our own instance", {"instance": make_local_peer(BOB).instance}, RejectionReason.SAME_NODE),
-    ("our own nonce", {"nonce": derive_bytes("listener's nonce")}, RejectionReason.SAME_NODE),
-    ("another member's log", {"log": make_member(3).log}, RejectionReason.NOT_SUCCESSOR),
-    ("a log that is none", {"log": [bytes(65)]}, RejectionReason.TRUNCATED),
+    ("unknown version", {"version": 2}, RejectionReason.WRONG_VERSION),
+    ("different co-op", {"coop_id": OTHER_COOP}, RejectionReason.WRONG_COOP),
+    ("own instance ID", {"instance": make_local_peer(BOB).instance}, RejectionReason.SAME_NODE),
+    ("own nonce", {"nonce": derive_bytes("listener's nonce")}, RejectionReason.SAME_NODE),
+    ("log of another member", {"log": make_member(3).log}, RejectionReason.NOT_SUCCESSOR),
+    ("malformed log", {"log": [bytes(65)]}, RejectionReason.TRUNCATED),
 ]
 
 
@@ -476,7 +476,7 @@ def test_busy_reply_fails_request_with_retry_delay(request_message: PeerRequest)
     session.send_request(request_message, 0)
     assert deliver(session, BusyMessage(1, 250)) == [RequestFailed(replace(request_message, request=1), 250)]
     assert session.state is SessionState.OPEN
-    assert session.next_deadline() == PING_INTERVAL_MS, "nothing is waited for any more"
+    assert session.next_deadline() == PING_INTERVAL_MS, "no request is pending"
 
 
 def test_busy_reply_frees_a_slot() -> None:
@@ -616,7 +616,7 @@ def test_closing_fails_all_pending_and_queued_requests(how: str) -> None:
     assert [replace(item, request=0) for item in failed] == REQUESTS
     expected = {
         "close": SessionClosed(RejectionReason.TOO_MANY, "enough"),
-        "fault": SessionClosed(RejectionReason.TRUNCATED, "the bytes end in the middle of a value"),
+        "fault": SessionClosed(RejectionReason.TRUNCATED, "the data ends in the middle of a value"),
         "lost": SessionClosed(None, "the connection was lost"),
         "bye": SessionClosed(None, "quota"),
     }

@@ -157,7 +157,7 @@ def test_each_trade_direction_is_compared_separately() -> None:
     assert accounts.detect_mismatches(mine, replace(theirs, bought=SalesTotal())) == (True, False)
     assert accounts.detect_mismatches(None, theirs) == (True, True)
     assert accounts.detect_mismatches(None, AccountEntry(replace(SalesTotal(), root=bytes(32)))) == (False, False), (
-        "no sales say nothing"
+        "an entry without sales equals a missing entry"
     )
 
 
@@ -200,12 +200,14 @@ def test_shares_exceeding_the_group_purchase_owe_a_fee() -> None:
     assert settlement.fees == {(MONTH, "EUR"): 120}
     ledgers = make_ledgers(make_share_sale(1, BERT, CARA))
     ledgers[BERT] = {}
-    assert accounts.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 20, "as the buyer says"
+    assert accounts.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 20, "the buyer's figure is used"
     ledgers = make_ledgers(make_sale(1, ANNA, BERT, 500), make_share_sale(2, BERT, CARA))
     ledgers[BERT] = accounts.build_account(
         BERT, [make_group_purchase(1, ANNA, BERT, 10**6), make_share_sale(2, BERT, CARA)]
     )
-    assert accounts.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 10, "no more than the owner owes"
+    assert accounts.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 10, (
+        "the offset is limited to what the seller owes"
+    )
 
 
 def test_buyer_inventing_share_fees_is_reported() -> None:
@@ -229,7 +231,7 @@ def test_unrelated_returns_do_not_create_share_fees() -> None:
     place = AccountKey(202612, "EUR", BERT)
     ledgers[ANNA][place] = AccountEntry(replace(ledgers[ANNA][place].sold, fee_minor=-(10**9)))
     assert accounts.reconcile_accounts(ledgers).totals[BERT, "EUR"].fee_minor == 0, (
-        "an owner cannot take back what others owe"
+        "a seller cannot reverse fees that others owe"
     )
 
 
@@ -248,7 +250,7 @@ def test_group_purchase_and_shares_may_be_in_different_months() -> None:
     after = accounts.reconcile_accounts(
         make_ledgers(make_share_sale(1, BERT, CARA), make_group_purchase(2, ANNA, BERT, month=1))
     )
-    assert after.fees == {(202611, "EUR"): 20, (202612, "EUR"): 0}, "taken off again"
+    assert after.fees == {(202611, "EUR"): 20, (202612, "EUR"): 0}, "the fee is offset later"
     assert after.totals[BERT, "EUR"].fee_minor == 0
 
 

@@ -192,8 +192,8 @@ def test_storefront_commission_is_billed_once_due() -> None:
         (4, -60, 0, 0),
     ]
     assert {(entry.seller, entry.buyer) for entry in result} == {(get_party_member_id(BUYER), b"o" * 20)}, (
-        "it sells a service"
+        "the storefront is the seller of a service"
     )
     assert sales.derive_commission_sales(THREAD_ID, [commission_message(1, 90, due=True)]) == [], (
-        "paid by itself, as agreed"
+        "paid directly, not through the statement"
     )

@@ -58,7 +58,7 @@ def test_balances_and_fees_sum_to_zero_despite_false_reports(
     ledgers = make_ledgers(*sales)
     ledgers[BERT] = accounts.build_account(BERT, invented_sales)
     result = run_billing({member_id: ledgers[member_id] for member_id in order})
-    assert result == run_billing(ledgers), "it does not matter whom one looks at first"
+    assert result == run_billing(ledgers), "the result must not depend on member order"
     for currency in ("EUR", "CHF"):
         balances = [
             statement.balance_minor
@@ -119,7 +119,7 @@ def test_journal_entries_settle_only_their_month_and_member() -> None:
         ledgers, make_journal_entry(JournalEntryKind.FEE, 30), make_journal_entry(JournalEntryKind.PAYMENT, 5)
     ).statements[ANNA, "EUR"]
     assert (paid.open_minor, paid.get_settlement_entries()) == (1_017, [(JournalEntryKind.PAYOUT, 1_017)]), (
-        "too much comes back"
+        "the overpayment is paid back"
     )
 
 

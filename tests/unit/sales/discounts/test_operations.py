@@ -84,23 +84,23 @@ def test_former_member_gets_no_discount(order_env: OrderEnvironment, monkeypatch
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"percent": ""}, "Say either"),
-        ({"price": "3"}, "Say either"),
-        ({"percent": "0"}, "more than 0, 100 at most"),
-        ({"percent": "101"}, "more than 0, 100 at most"),
-        ({"percent": "0.001"}, "more than 0, 100 at most"),
+        ({"percent": ""}, "Enter either"),
+        ({"price": "3"}, "Enter either"),
+        ({"percent": "0"}, "above 0 and up to 100"),
+        ({"percent": "101"}, "above 0 and up to 100"),
+        ({"percent": "0.001"}, "above 0 and up to 100"),
         ({"percent": "-5"}, "-5"),
         ({"percent": "", "price": "1.5", "currency": "JPY"}, "1.5"),
-        ({"name": " "}, "Give this discount a name"),
-        ({"name": "x" * 97}, "a shorter name"),
-        ({"who": "named"}, "Say which members"),
-        ({"who": "named", "members": ["00" * 20]}, "does not belong"),
-        ({"who": "criterion", "criterion": "tall"}, "no such criterion"),
-        ({"who": "mutual", "percent": "", "price": "1"}, "a percentage, not a price"),
-        ({"who": "nobody"}, "cannot be published"),
+        ({"name": " "}, "Enter a name for the discount"),
+        ({"name": "x" * 97}, "name is too long"),
+        ({"who": "named"}, "Select the members"),
+        ({"who": "named", "members": ["00" * 20]}, "not a current member"),
+        ({"who": "criterion", "criterion": "tall"}, "Unknown criterion"),
+        ({"who": "mutual", "percent": "", "price": "1"}, "a percentage, not a fixed price"),
+        ({"who": "nobody"}, "Cannot publish"),
         ({"from_packs": "-1"}, "whole number"),
         ({"until": "soon"}, "like 2026-12-31"),
-        ({"until": "2001-01-01"}, "over already"),
+        ({"until": "2001-01-01"}, "is in the past"),
     ],
 )
 def test_invalid_discount_is_rejected(order_env: OrderEnvironment, fields: dict[str, Any], message: str) -> None:
@@ -115,7 +115,7 @@ def test_number_of_discounts_is_limited(order_env: OrderEnvironment) -> None:
     order_env.net.run_operation(
         "anna", lambda tables, core: (None, own_records.publish_records(tables, core, [*rows, excess]))
     )
-    assert "why" not in get_member_price(order_env), "the one after the last that counts"
+    assert "why" not in get_member_price(order_env), "the rule beyond the limit is ignored"
     with pytest.raises(InvalidInputError, match="Remove one first"):
         set_discount(order_env)
 
@@ -123,7 +123,7 @@ def test_number_of_discounts_is_limited(order_env: OrderEnvironment) -> None:
 def test_removing_unknown_discount_fails(order_env: OrderEnvironment) -> None:
     set_discount(order_env)
     order_env.net.run_operation("anna", discount_operations.remove_discount, name="Friends")
-    with pytest.raises(NodeError, match="no discount called"):
+    with pytest.raises(NodeError, match="no discount named"):
         order_env.net.run_operation("anna", discount_operations.remove_discount, name="friends")
 
 

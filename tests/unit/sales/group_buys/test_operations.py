@@ -31,9 +31,11 @@ def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) 
     details = group_buy_env.view_group_buy("cora", group_buy)
     assert (details["state"], details["taken"], details["missing"], details["members"]) == ("open", 24, 0, 2)
     assert (details["share"]["is_in"], details["share"]["status"]) == (True, "asked"), (
-        "nothing is quoted before it closes"
+        "shares are not quoted before closing"
     )
-    assert group_buy_env.net.run_operation("anna", order_operations.list_orders)["total"] == 0, "nor ordered"
+    assert group_buy_env.net.run_operation("anna", order_operations.list_orders)["total"] == 0, (
+        "nothing is ordered before closing"
+    )
     group_buy_env.close_group_buy(group_buy)
 
     assert group_buy_env.view_group_buy("dora", group_buy)["state"] == "bought"
@@ -52,7 +54,7 @@ def test_cost_of_two_cases_is_split_exactly(group_buy_env: GroupBuyEnvironment) 
         ("Olive oil, bottle", 3, 509),
     ]
     assert order["delivery"]["where"] == "bert street 1"
-    assert order["person"] == {"name": "cora", "phone": "041"}, "who fetches the goods needs no address"
+    assert order["person"] == {"name": "cora", "phone": "041"}, "pickup orders need no address"
 
 
 def test_shares_are_reduced_to_full_cases(group_buy_env: GroupBuyEnvironment) -> None:
@@ -81,14 +83,16 @@ def test_group_buy_closes_at_deadline_or_when_full(group_buy_env: GroupBuyEnviro
     by_time, by_number = group_buy_env.open_group_buy(days=2), group_buy_env.open_group_buy(most=24, title="Oil")
     group_buy_env.join(by_time, cora=24)
     group_buy_env.join(by_number, cora=20)
-    with pytest.raises(InvalidInputError, match="only 4 pieces left"):
+    with pytest.raises(InvalidInputError, match="Only 4 units are left"):
         group_buy_env.join(by_number, dora=5)
     group_buy_env.join(by_number, dora=4)
     assert group_buy_env.view_group_buy("dora", by_number)["state"] == "bought"
     group_buy_env.advance_time(2 * 24 * 60 - 5)
     assert group_buy_env.view_group_buy("cora", by_time)["state"] == "open"
     group_buy_env.advance_time(6)
-    assert group_buy_env.view_group_buy("cora", by_time)["state"] == "open", "what was sent in time may be on its way"
+    assert group_buy_env.view_group_buy("cora", by_time)["state"] == "open", (
+        "requests sent before the deadline may still be in transit"
+    )
     with pytest.raises(InvalidInputError, match="has closed"):
         group_buy_env.join(by_time, dora=1)
     group_buy_env.advance_time(group_buy_environment.GRACE_MINUTES)
@@ -99,20 +103,20 @@ def test_leaving_requires_permission_and_an_open_group_buy(group_buy_env: GroupB
     binding, non_binding = group_buy_env.open_group_buy(), group_buy_env.open_group_buy(may_leave=True, title="Oil")
     group_buy_env.join(binding, cora=24)
     group_buy_env.join(non_binding, cora=20, dora=24)
-    with pytest.raises(InvalidInputError, match="stays in it"):
+    with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
         group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=binding)
     share = group_buy_env.view_group_buy("cora", binding)["share"]["order"]
-    with pytest.raises(InvalidInputError, match="stays in it"):
+    with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
         group_buy_env.do("cora", order_operations.submit_order_event, order=share, side="buyer", step="cancel")
     group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
     details = group_buy_env.view_group_buy("cora", non_binding)
     assert (details["taken"], details["members"], details["share"]) == (24, 1, None)
     group_buy_env.join(non_binding, cora=2)
-    with pytest.raises(InvalidInputError, match="in this pool already"):
+    with pytest.raises(InvalidInputError, match="already joined this group buy"):
         group_buy_env.join(non_binding, cora=2)
     group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
     group_buy_env.close_group_buy(non_binding)
-    with pytest.raises(InvalidInputError, match="bought for you"):
+    with pytest.raises(InvalidInputError, match="has already been bought"):
         group_buy_env.do("dora", group_buy_operations.leave_group_buy, pool=non_binding)
     with pytest.raises(NotFoundError, match="no share"):
         group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=non_binding)
@@ -123,7 +127,7 @@ def test_participant_can_leave_after_two_weeks_without_result(group_buy_env: Gro
     group_buy_env.join(group_buy, cora=24)
     group_buy_env.net.offline.add("bert")
     group_buy_env.net.clock.tick(15 * 24 * 60 - 60)
-    with pytest.raises(InvalidInputError, match="is being bought"):
+    with pytest.raises(InvalidInputError, match="are being ordered"):
         group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
     group_buy_env.net.clock.tick(120)
     group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
@@ -133,7 +137,7 @@ def test_participant_can_leave_after_two_weeks_without_result(group_buy_env: Gro
 def test_participant_can_leave_if_organizer_left_the_coop(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy = group_buy_env.open_group_buy()
     group_buy_env.join(group_buy, cora=24)
-    with pytest.raises(InvalidInputError, match="stays in it"):
+    with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
         group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
     group_buy_env.net.run_operation("bert", member_operations.leave_coop, why="I retire")
     advance_time(group_buy_env.net, 2)
@@ -145,15 +149,15 @@ def test_participant_can_leave_if_organizer_left_the_coop(group_buy_env: GroupBu
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"member": "bert"}, "your own goods"),
-        ({"sku": "water"}, "no article 'water'"),
+        ({"member": "bert"}, "your own product"),
+        ({"sku": "water"}, "no product 'water'"),
         ({"days": 0}, "open for 1 to"),
         ({"least": 0}, "1 to 1000000 pieces"),
         ({"least": 10**6}, "1 to 1000000 pieces"),
         ({"spare": -1}, "1 to 1000000 pieces"),
-        ({"most": 23}, "full before there is enough"),
+        ({"most": 23}, "maximum quantity is below the minimum"),
         ({"price_each": "cheap"}, "cheap"),
-        ({"title": "x" * 600}, "cannot be published"),
+        ({"title": "x" * 600}, "Cannot publish"),
     ],
 )
 def test_invalid_group_buy_is_rejected(
@@ -165,7 +169,7 @@ def test_invalid_group_buy_is_rejected(
 
 def test_organizer_needs_a_delivery_address(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy_env.do("bert", inventory_operations.set_profile, profile={"name": "bert"})
-    with pytest.raises(InvalidInputError, match="where the goods shall go"):
+    with pytest.raises(InvalidInputError, match="Add a delivery address"):
         group_buy_env.open_group_buy()
 
 
@@ -174,12 +178,12 @@ def test_group_buy_is_found_by_name_prefix(group_buy_env: GroupBuyEnvironment) -
     assert group_buy.startswith("olive-oil-bottle-")
     assert group_buy_env.view_group_buy("cora", "olive")["pool"] == group_buy
     group_buy_env.open_group_buy()
-    with pytest.raises(InvalidInputError, match="Several pools"):
+    with pytest.raises(InvalidInputError, match="Several group buys"):
         group_buy_env.view_group_buy("cora", "olive")
-    with pytest.raises(NotFoundError, match="no pool"):
+    with pytest.raises(NotFoundError, match="Group buy 'water' does not exist"):
         group_buy_env.view_group_buy("cora", "water")
     assert len(group_buy_env.net.run_operation("dora", group_buy_operations.list_group_buys)["pools"]) == 2
-    with pytest.raises(InvalidInputError, match="still missing: 24"):
+    with pytest.raises(InvalidInputError, match="still needed: 24"):
         group_buy_env.close_group_buy(group_buy)
-    with pytest.raises(InvalidInputError, match="Only the organiser"):
+    with pytest.raises(InvalidInputError, match="Only the organizer"):
         group_buy_env.do("cora", group_buy_operations.close_group_buy, pool=group_buy)

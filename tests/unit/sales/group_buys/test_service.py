@@ -98,7 +98,7 @@ def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env:
         (14, "accepted"),
     ]
     assert group_buy_env.get_share_order("dora", group_buy)["sum"]["total"]["minor"] == 12_700 * 14 // 24 + 1, (
-        "no more than its part"
+        "dora pays only for her own share"
     )
 
 

@@ -31,11 +31,11 @@ def test_iban_is_normalized(text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("DE89370400440532013001", "a digit is wrong"),
-        ("DE89370400440532010300", "changed places"),
-        ("DE8937040044053201300", "with DE it has 22 signs, not 21"),
-        ("3704 0044", "begins with two letters"),
-        ("", "begins with two letters"),
+        ("DE89370400440532013001", "the check digits do not match"),
+        ("DE89370400440532010300", "the check digits do not match"),
+        ("DE8937040044053201300", "expected 22 characters for DE, got 21"),
+        ("3704 0044", "must start with two letters"),
+        ("", "must start with two letters"),
     ],
 )
 def test_invalid_iban_is_rejected(text: str, message: str) -> None:
@@ -71,13 +71,13 @@ def test_qr_code_encodes_payee_amount_and_reference() -> None:
         replace(INVOICE, totals=replace(INVOICE.totals, prepaid_minor=12_300)),
     ],
     ids=[
-        "another currency",
-        "a credit note",
+        "non-euro currency",
+        "credit note",
         "no account",
-        "a wrong account",
-        "a wrong bank",
+        "invalid IBAN",
+        "invalid BIC",
         "no name",
-        "outside of SEPA",
+        "outside SEPA",
         "paid",
     ],
 )

@@ -102,18 +102,18 @@ def test_seller_details_default_to_the_profile(order_env: OrderEnvironment) -> N
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"iban": "DE00 1234"}, "is no IBAN"),
-        ({"bic": "X"}, "is no BIC"),
-        ({"vat_id": "136695976"}, "two letters of its country"),
-        ({"peppol": "DE136695976"}, "is no Peppol address"),
-        ({"exempt_code": "small"}, "is no code for a reason"),
-        ({"abroad": "everything"}, "'goods' or 'services'"),
-        ({"abroad": "goods"}, "you need a VAT id"),
-        ({"days": 400}, "up to 365 days"),
+        ({"iban": "DE00 1234"}, "is not a valid IBAN"),
+        ({"bic": "X"}, "is not a valid BIC"),
+        ({"vat_id": "136695976"}, "two-letter country code"),
+        ({"peppol": "DE136695976"}, "is not a valid Peppol ID"),
+        ({"exempt_code": "small"}, "is not a valid exemption code"),
+        ({"abroad": "everything"}, "'goods', 'services' or empty"),
+        ({"abroad": "goods"}, "require an EU VAT ID"),
+        ({"days": 400}, "between 0 and 365 days"),
         ({"prefix": "a b"}, "letters, digits"),
-        ({"country": "Germany"}, "cannot stand on an invoice"),
-        ({"colour": "red"}, "'colour' cannot stand"),
-        ({"days": "soon"}, "'days' cannot stand"),
+        ({"country": "Germany"}, "Invalid invoice settings"),
+        ({"colour": "red"}, "Unknown invoice setting 'colour'"),
+        ({"days": "soon"}, "Unknown invoice setting 'days'"),
     ],
 )
 def test_invalid_invoice_settings_are_rejected(
@@ -126,7 +126,7 @@ def test_invalid_invoice_settings_are_rejected(
 def test_rejected_invoice_leaves_no_gap_in_numbering(order_env: OrderEnvironment) -> None:
     order, other = order_env.buy(), order_env.buy()
     order_env.send_event("anna", order, "bill", lines=[[0, 1]])
-    with pytest.raises(InvalidInputError, match="no 5 packs left"):
+    with pytest.raises(InvalidInputError, match="5 exceeds the remaining quantity"):
         order_env.send_event("anna", order, "bill", lines=[[0, 5]])
     order_env.send_event("anna", other, "bill")
     order_env.send_event("anna", order, "bill")
@@ -155,7 +155,7 @@ def test_unsynced_node_assigns_no_numbers(order_env: OrderEnvironment, step: str
     order_env.send_event("anna", order, "bill", lines=[[0, 1]])
     order_env.send_event("bert", order, "cancel")
     order_env.net["anna"].context.publisher.phase = PublisherPhase.BEHIND
-    with pytest.raises(NodeError, match="something twice"):
+    with pytest.raises(NodeError, match="must sync with other members first"):
         order_env.send_event("anna", order, step)
 
 
@@ -197,7 +197,7 @@ def test_invoice_is_voided_and_reissued(order_env: OrderEnvironment) -> None:
     order_env.send_event("anna", order, "parcel")
     order_env.send_event("anna", order, "credit", lines=[[0, 1]])
     order_env.post.execute("anna", invoice_operations.void_invoice, order=order, text="The address was wrong.")
-    with pytest.raises(InvalidInputError, match="has been taken back"):
+    with pytest.raises(InvalidInputError, match="already been fully credited"):
         order_env.post.execute("anna", invoice_operations.void_invoice, order=order)
     with pytest.raises(InvalidInputError, match="no such invoice"):
         order_env.post.execute("anna", invoice_operations.void_invoice, order=order, invoice="7")
@@ -216,7 +216,7 @@ def test_exempt_seller_cannot_invoice_taxed_goods(order_env: OrderEnvironment) -
         "parcel",
         "1",
     )  # The shipment goes out, but no invoice is issued automatically.
-    with pytest.raises(InvalidInputError, match="were sold with tax"):
+    with pytest.raises(InvalidInputError, match="this order includes tax"):
         order_env.send_event("anna", order, "bill")
 
 
@@ -315,7 +315,7 @@ def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderE
 
 def test_missing_or_unknown_document_is_reported(order_env: OrderEnvironment) -> None:
     order = order_env.buy()
-    with pytest.raises(NotFoundError, match="no such paper"):
+    with pytest.raises(NotFoundError, match="has no document"):
         export_document(order_env, "anna", order, "invoice")
-    with pytest.raises(InvalidInputError, match="There are: order, confirmation"):
+    with pytest.raises(InvalidInputError, match="Choose one of: order, confirmation"):
         export_document(order_env, "anna", order, "letter")

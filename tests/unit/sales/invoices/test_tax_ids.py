@@ -24,7 +24,7 @@ def test_vat_id_separators_are_removed(text: str, expected: str, country: str) -
 
 @pytest.mark.parametrize("text", ["", "136695976", "DE13669597", "DE1366959760", "AT12345678"])
 def test_invalid_vat_id_is_rejected(text: str) -> None:
-    with pytest.raises(InvalidInputError, match="is no VAT id"):
+    with pytest.raises(InvalidInputError, match="is not a valid VAT ID"):
         tax_ids.parse_vat_id(text)
 
 
@@ -32,7 +32,7 @@ def test_peppol_id_requires_a_known_scheme() -> None:
     assert tax_ids.parse_peppol_id(" iso6523-actorid-upis::9930:DE136695976 ") == "9930:DE136695976"
     assert tax_ids.parse_peppol_id("0088:4006381333931") == "0088:4006381333931"
     for text in ("DE136695976", "9999:1", "0088:4006381333930", "0088:400638133393", "9930:"):
-        with pytest.raises(InvalidInputError, match="is no Peppol address"):
+        with pytest.raises(InvalidInputError, match="is not a valid Peppol ID"):
             tax_ids.parse_peppol_id(text)
 
 
@@ -40,5 +40,5 @@ def test_exemption_code_must_apply_to_all_sales() -> None:
     assert tax_ids.parse_exemption_code("vatex-fr-franchise") == "VATEX-FR-FRANCHISE"
     assert tax_ids.parse_exemption_code("VATEX-EU-132-1B") == "VATEX-EU-132-1B"
     for text in ("small business", "VATEX-EU-AE", "VATEX-"):
-        with pytest.raises(InvalidInputError, match="is no code"):
+        with pytest.raises(InvalidInputError, match="is not a valid exemption code"):
             tax_ids.parse_exemption_code(text)

@@ -93,7 +93,7 @@ def test_order_has_expected_documents(invoiced_order: OrderHarness) -> None:
         "invoice-2027-00001.xml",
         "credit-note-2027-00002.xml",
     ]
-    with pytest.raises(NotFoundError, match="no such paper: invoice 7"):
+    with pytest.raises(NotFoundError, match="no document 'invoice 7'"):
         builder.build_document(
             invoiced_order.order,
             bytes(16),
@@ -109,7 +109,7 @@ def test_documents_match_ubl_schemas(
 ) -> None:
     archive_path = SHARED / "ubl21-xsd.tar.gz"
     if not archive_path.exists():
-        pytest.skip("shared: the schemas of UBL 2.1 are not beside the repository")
+        pytest.skip("shared: the UBL 2.1 schemas are not available")
     folder = tmp_path_factory.mktemp("ubl")
     with tarfile.open(archive_path) as archive:
         archive.extractall(folder, filter="data")
@@ -131,7 +131,7 @@ def test_documents_use_only_elements_from_peppol_examples(
 ) -> None:
     example = SHARED / f"peppol_{official}_Example.xml"
     if not example.exists():
-        pytest.skip("shared: the examples of Peppol are not beside the repository")
+        pytest.skip("shared: the Peppol examples are not available")
     ours = ElementTree.fromstring(export_documents(partial_order)[f"{kind}-2027-00001.xml"])
     theirs = ElementTree.parse(example).getroot()
     assert collect_paths(ours) <= collect_paths(theirs)

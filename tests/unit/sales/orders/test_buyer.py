@@ -29,7 +29,7 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
         ({"most_minor": 500, "currency": "EUR", "way": "by drone"}, "quoted"),
         (None, "quoted"),
     ],
-    ids=["as agreed", "dearer", "another currency", "another way", "nothing agreed"],
+    ids=["within limit", "dearer", "different currency", "different shipping method", "no limit"],
 )
 def test_quote_is_confirmed_only_within_the_price_limit(
     order_env: OrderEnvironment, price_limit: object, status: str
@@ -77,9 +77,7 @@ def test_customer_details_are_sent_only_with_the_order(order_env: OrderEnvironme
     order = order_env.buy(("flour", 1), agreed=None)
     assert order_env.view_order("anna", order)["person"] == {}
     order_env.send_event("bert", order, "order", delivery=1)
-    assert order_env.view_order("anna", order)["person"] == {"name": CUSTOMER["name"]}, (
-        "who fetches the goods needs no address"
-    )
+    assert order_env.view_order("anna", order)["person"] == {"name": CUSTOMER["name"]}, "pickup orders need no address"
     stored_limit = order_env.net["bert"].context.database.read(
         lambda tables: tables.orders.get_price_limit(bytes.fromhex(order))
     )
@@ -87,7 +85,7 @@ def test_customer_details_are_sent_only_with_the_order(order_env: OrderEnvironme
 
 
 def test_invalid_order_request_is_rejected(order_env: OrderEnvironment) -> None:
-    with pytest.raises(InvalidInputError, match="cannot be ordered"):
+    with pytest.raises(InvalidInputError, match="Cannot place this order"):
         order_env.buy(("flour", 0))
-    with pytest.raises(InvalidInputError, match="does not fit"):
+    with pytest.raises(InvalidInputError, match="Invalid input"):
         order_env.buy(("flour", 1), person={"name": 7})

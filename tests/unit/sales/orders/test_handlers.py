@@ -64,7 +64,7 @@ def test_orders_are_searchable_by_number_customer_member_and_title(order_env: Or
         assert order_env.list_orders("anna", text=text)["total"] == expected_count, text
     assert [row["person"] for row in order_env.list_orders("anna", show="open", limit=1)["orders"]] == ["Dora"]
     assert order_env.list_orders("anna", show="closed")["total"] == 0
-    with pytest.raises(InvalidInputError, match="shown by one of"):
+    with pytest.raises(InvalidInputError, match="Unknown status filter"):
         order_env.list_orders("anna", show="nonsense")
 
 
@@ -95,15 +95,15 @@ def test_late_event_is_shown_with_the_reason_it_was_ignored(order_env: OrderEnvi
     order_env.send_event("anna", order, "parcel", carrier="Post")
     details = order_env.view_order("anna", order)
     assert [row["member_name"] for row in details["outgoing"]] == ["bert", "bert"]
-    assert "Waits for bert since" in details["outgoing"][0]["said"]
+    assert "Not yet delivered to bert (since" in details["outgoing"][0]["said"]
     order_env.send_event("bert", order, "cancel", why="Changed my mind")
     order_env.net.offline.clear()
     order_env.post.retry_now("anna")
     order_env.post.retry_now("bert")
     order_env.post.deliver_all()
     last = order_env.view_order("anna", order)["history"][-1]
-    assert (last["said"], last["text"], last["reason"]) == ("Called off", "Changed my mind", "wrong_turn")
-    assert last["ignored"].startswith("It came too late")
+    assert (last["said"], last["text"], last["reason"]) == ("Cancelled", "Changed my mind", "wrong_turn")
+    assert last["ignored"].startswith("Ignored: not possible")
     assert order_env.view_order("bert", order)["status"] == "sent"
 
 
@@ -112,10 +112,10 @@ def test_amount_defaults_to_the_outstanding_balance(order_env: OrderEnvironment)
     order_env.send_event("anna", order, "accept")
     order_env.send_event("bert", order, "pay")
     assert order_env.view_order("anna", order)["said_paid"]["minor"] == 950
-    with pytest.raises(InvalidInputError, match="Nothing is open"):  # Simulates a double submission.
+    with pytest.raises(InvalidInputError, match="Nothing is outstanding"):  # Simulates a double submission.
         order_env.send_event("bert", order, "pay")
     order_env.send_event("anna", order, "paid")
-    with pytest.raises(InvalidInputError, match="Nothing is open"):
+    with pytest.raises(InvalidInputError, match="Nothing is outstanding"):
         order_env.send_event("anna", order, "refund")
     order_env.send_event("anna", order, "cancel", lines=[[1, 2]])
     order_env.send_event("anna", order, "refund")

@@ -84,7 +84,7 @@ def test_quotes_cannot_reserve_all_stock(order_env: OrderEnvironment) -> None:
         for quantity in (10, 5, 1)
     ]
     assert [item is not None for item in reserved_until] == [False, True, False], (
-        "half of it, for all who think together"
+        "quotes can reserve at most half of the stock in total"
     )
     assert order_env.view_order("bert", order_env.buy(("flour", 5)))["status"] == "accepted"
 
@@ -114,7 +114,9 @@ def test_expired_reservation_can_be_renewed_only_after_cooldown(order_env: Order
     order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS / 2)
     order_env.net.run_operation("bert", repeat_quote_request, first)
     order_env.post.deliver_all()
-    assert order_env.view_order("bert", first)["quote"]["held_ms"] == until_ms, "asking again wins no time"
+    assert order_env.view_order("bert", first)["quote"]["held_ms"] == until_ms, (
+        "repeating the request must not extend the reservation"
+    )
     order_env.net.clock.tick(RESERVATION_TTL_MS / MINUTE_MS / 2)
     assert not is_reserved(order_env.buy(("flour", 1), agreed=None))
     order_env.net.clock.tick(RESERVATION_COOLDOWN_MS / MINUTE_MS)
@@ -147,7 +149,7 @@ def test_cancelled_and_returned_items_are_restocked_once(order_env: OrderEnviron
     assert get_flour_stock(order_env) == "2"
     order_env.send_event("anna", order, "parcel")
     order_env.send_event("bert", order, "return", lines=[[0, 1]], why="open")
-    assert get_flour_stock(order_env) == "2", "it is still on its way"
+    assert get_flour_stock(order_env) == "2", "the return has not been received yet"
     order_env.send_event("anna", order, "take_back", lines=[[0, 1]])
     order_env.post.run_maintenance()
     assert get_flour_stock(order_env) == "3"
@@ -168,7 +170,7 @@ def test_seller_cannot_accept_more_than_is_in_stock(tmp_path: Path) -> None:
     market = order_environment.create_environment(tmp_path / "by hand", auto_accept=False)
     order = market.buy(("flour", 3))
     set_flour_stock(market, 2)
-    with pytest.raises(Exception, match="there are only 2 left"):
+    with pytest.raises(Exception, match="Only 2 of 'Flour 1 kg' left in stock"):
         market.send_event("anna", order, "accept")
     market.send_event("anna", order, "accept", lines=[[0, 2]])
     assert get_flour_stock(market) == "0"

@@ -61,7 +61,7 @@ def test_expired_quote_is_accepted_if_nothing_changed(order_env: OrderEnvironmen
 def test_insufficient_stock_is_quoted_at_the_available_quantity(order_env: OrderEnvironment) -> None:
     order_env.net.run_operation("anna", inventory_operations.set_stock, sku="flour", quantity_milli=2_000)
     details = order_env.view_order("bert", order_env.buy(("flour", 3)))
-    assert details["status"] == "quoted", "the buyer has not agreed to fewer"
+    assert details["status"] == "quoted", "the buyer has not agreed to a lower quantity"
     assert (details["lines"][0]["packs"], details["quote"]["lacks"]) == (2, [["flour", "fewer"]])
 
 
@@ -91,7 +91,7 @@ def test_order_with_a_full_thread_does_not_block_others(
 
     def check(message: DirectMessage, first: DirectMessage | None) -> None:
         if message.thread_id.hex() == full:
-            raise ProtocolError(RejectionReason.QUOTA, "it is full")
+            raise ProtocolError(RejectionReason.QUOTA, "the thread is full")
         handler.validate(message, first)
 
     monkeypatch.setitem(MESSAGE_HANDLERS, "order", replace(handler, validate=check))

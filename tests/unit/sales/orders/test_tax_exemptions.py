@@ -81,7 +81,7 @@ def test_domestic_reverse_charge_applies_to_tagged_products(tables: Transaction)
     ) == ("AE", 100, 0)
     book = {"sku": "book", "each_minor": 100, "tax_bp": 0}
     assert make_quote(tables, {}, "DE123456789", book, scrap).exemption_category == "", (
-        "nobody could tell the two on an invoice"
+        "zero-rated and reverse-charge lines would be indistinguishable on the invoice"
     )
     assert make_quote(tables, {}, "", scrap).exemption_category == ""
 

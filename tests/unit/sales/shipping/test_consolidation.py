@@ -68,14 +68,14 @@ def test_route_is_offered_when_it_saves_money(post: FakeTransport) -> None:
 def test_no_route_for_pickup_or_unknown_destination(post: FakeTransport) -> None:
     anna = post.net["anna"].member_id
     assert estimate_with_route(post.net, DESTINATION, shipping_methods={anna: "pick-up"})[1] is None
-    assert estimate_with_route(post.net, {})[1] is None, "nor is a tour planned to nobody knows where"
+    assert estimate_with_route(post.net, {})[1] is None, "a route needs a destination"
 
 
 def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
     net = post.net
     parts, route = estimate_with_route(net, DESTINATION)
     parts = consolidation.apply_consolidation(parts, route)
-    assert estimate.sum_by_currency(parts) == {"EUR": 1_000}, "without any delivery"
+    assert estimate.sum_by_currency(parts) == {"EUR": 1_000}, "the sellers charge no shipping"
     hub = net["hub"].member_id
     shares = [SellerOrderDraft(item.seller, (("flour", 2),), PriceLimit(500, "EUR", "pick-up", hub)) for item in parts]
     shares.append(SellerOrderDraft(hub, (("cargo bike", 1),), PriceLimit(route.tour.cost_minor, "EUR"), route.stops))
@@ -86,5 +86,7 @@ def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
         lambda tables: checkout.serialize_checkout_orders(tables, core, CatalogReader(tables, core), "x" * 28)
     )
     assert [item["status"] for item in orders] == ["accepted"] * 3
-    assert [item["person"].get("address") for item in orders] == [None, None, "Mill Lane 9"], "who brings it must know"
+    assert [item["person"].get("address") for item in orders] == [None, None, "Mill Lane 9"], (
+        "only the carrier gets the address"
+    )
     assert [item["fetched_by_name"] for item in orders] == ["hub", "hub", None]

@@ -85,7 +85,7 @@ def test_route_is_offered_when_it_saves_money() -> None:
         ({"place": point_north(200)}, {}),
         ({}, {"countries": ["AT"]}),
     ],
-    ids=["saves nothing", "too heavy", "too far", "another country"],
+    ids=["no savings", "too heavy", "too far", "unserved country"],
 )
 def test_no_route_outside_the_carriers_terms(changes: dict[str, Any], fields: dict[str, Any]) -> None:
     first: dict[str, Any] = {

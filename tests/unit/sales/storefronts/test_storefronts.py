@@ -53,7 +53,7 @@ def get_commissions(
 
 
 def test_unlicensed_product_cannot_be_added(storefront_env: StorefrontEnvironment) -> None:
-    with pytest.raises(InvalidInputError, match="has not allowed you to show this") as error:
+    with pytest.raises(InvalidInputError, match="has not licensed this product to you") as error:
         storefront_env.add_item("flour")
     assert error.value.problem == "unlicensed"
     storefront_env.grant_license()
@@ -67,7 +67,9 @@ def test_other_nodes_hide_an_unlicensed_product(
     with monkeypatch.context() as without_the_check:
         without_the_check.setattr(SellerTerms, "get_commission_bp", lambda *_: 0)
         storefront_env.add_item("flour")
-        assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: ["flour"]}, "the twin: what the check is for"
+        assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: ["flour"]}, (
+            "without the check, the product is shown"
+        )
     assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: []}
 
 
@@ -77,7 +79,7 @@ def test_license_expires_and_past_end_date_is_rejected(storefront_env: Storefron
     storefront_env.add_item("flour")
     storefront_env.net.clock.tick(2)
     assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: []}
-    with pytest.raises(InvalidInputError, match="over already"):
+    with pytest.raises(InvalidInputError, match="is in the past"):
         storefront_env.grant_license(said={"until_ms": until_ms})
 
 
@@ -125,7 +127,7 @@ def test_unnamed_license_does_not_replace_another_members_license(
 )
 def test_products_outside_the_license_scope_are_rejected(storefront_env: StorefrontEnvironment, scope: Any) -> None:
     storefront_env.grant_license(**scope)
-    with pytest.raises(InvalidInputError, match="has not allowed"):
+    with pytest.raises(InvalidInputError, match="has not licensed"):
         storefront_env.add_item("flour")
     order = storefront_env.place_order("cleo")
     assert "commission" not in storefront_env.net.run_operation("anna", order_operations.show_order, order=order)
@@ -146,9 +148,9 @@ def test_licenses_are_not_transitive(storefront_env: StorefrontEnvironment) -> N
     storefront_env.grant_license("anna", members=["cleo"])
     storefront_env.grant_license("cleo")
     storefront_env.grant_license("bert", members=["anna"])
-    with pytest.raises(InvalidInputError, match="has not allowed"):
+    with pytest.raises(InvalidInputError, match="has not licensed"):
         storefront_env.add_item("flour")
-    with pytest.raises(NotFoundError, match="sells no 'flour'"):
+    with pytest.raises(NotFoundError, match="has no product with SKU 'flour'"):
         storefront_env.add_item("flour", "cleo")
 
 
@@ -175,7 +177,7 @@ def test_license_is_requested_and_granted(storefront_env: StorefrontEnvironment)
 
 def test_declined_request_shows_its_reason_and_can_be_repeated(storefront_env: StorefrontEnvironment) -> None:
     storefront_env.post.execute("bert", licenses.request_license, member="anna")
-    with pytest.raises(InvalidInputError, match="Say why"):
+    with pytest.raises(InvalidInputError, match="Enter a reason"):
         storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why=" ")
     storefront_env.post.execute("anna", licenses.decline_license_request, member="bert", why="We are short of flour")
     (request,) = storefront_env.net.run_operation("bert", licenses.list_licenses)["own_wishes"]
@@ -267,7 +269,7 @@ def test_only_the_highest_matching_commission_applies(storefront_env: Storefront
 
 def test_each_side_records_commission_payments_separately(storefront_env: StorefrontEnvironment) -> None:
     storefront_env.grant_license()
-    with pytest.raises(NotFoundError, match="Nothing is due"):
+    with pytest.raises(NotFoundError, match="No commission is due"):
         storefront_env.post.execute("bert", earnings.mark_commissions_paid, member="anna")
     storefront_env.fulfill_order(storefront_env.place_order("cleo"))
     assert storefront_env.post.execute("bert", earnings.mark_commissions_paid, member="anna")["orders"] == 1
@@ -304,31 +306,33 @@ def test_sections_keep_their_order_and_products(storefront_env: StorefrontEnviro
     set_section(name="Bread", position=-1)
     assert section["together"]
     changed = do("bert", sections.list_sections, front=STOREFRONT_KEY)["sections"][1]
-    assert (changed["text"], changed["together"], changed["position"]) == ("Daily", True, None), "all else stays"
+    assert (changed["text"], changed["together"], changed["position"]) == ("Daily", True, None), (
+        "other fields are unchanged"
+    )
     do("bert", sections.remove_section_item, front=STOREFRONT_KEY, section="bread", member="anna", sku="flour")
     assert storefront_env.get_visible_skus()["Bread"] == ["salt"]
     do("bert", sections.remove_section, front=STOREFRONT_KEY, section="Bread")
     assert storefront_env.get_visible_skus() == {"First of all": []}
     do("bert", storefront_operations.remove_storefront, key=STOREFRONT_KEY)
-    assert storefront_env.get_visible_skus("cleo") == {}, "its sections go with it"
+    assert storefront_env.get_visible_skus("cleo") == {}, "removing a storefront removes its sections"
 
 
 @pytest.mark.parametrize(
     ("operation", "fields", "message"),
     [
-        (sections.set_section, {"front": "none", "name": "Bread"}, "no such storefront"),
+        (sections.set_section, {"front": "none", "name": "Bread"}, "Storefront not found"),
         (sections.set_section, {"front": STOREFRONT_KEY, "name": "!"}, "letters or digits"),
         (sections.set_section, {"front": STOREFRONT_KEY, "name": "Bread", "section": "Cake"}, "no such section"),
         (sections.remove_section, {"front": STOREFRONT_KEY, "section": "Cake"}, "no such section"),
         (
             sections.remove_section_item,
             {"front": STOREFRONT_KEY, "section": SECTION_NAME, "member": "anna", "sku": "flour"},
-            "does not stand",
+            "is not in this section",
         ),
-        (licenses.grant_license, {"members": ["bert"], "said": {}}, "your own goods"),
-        (licenses.revoke_license, {"name": "x"}, "no licence of this name"),
-        (licenses.request_license, {"member": "bert"}, "your own goods"),
-        (storefront_operations.set_storefront, {"name": "Corner", "colour": "green"}, "six digits"),
+        (licenses.grant_license, {"members": ["bert"], "said": {}}, "your own products"),
+        (licenses.revoke_license, {"name": "x"}, "not granted a license with this name"),
+        (licenses.request_license, {"member": "bert"}, "your own products"),
+        (storefront_operations.set_storefront, {"name": "Corner", "colour": "green"}, "six hex digits"),
     ],
 )
 def test_invalid_storefront_operations_are_rejected(
@@ -349,7 +353,7 @@ def test_storefront_color_is_kept_until_cleared(storefront_env: StorefrontEnviro
         return storefront.get("colour")
 
     assert [set_color(colour="#12654a"), set_color(text="New"), set_color(colour="")] == [0x12654A, 0x12654A, None]
-    assert set_color(colour="#000000") == 0, "black is a colour"
+    assert set_color(colour="#000000") == 0, "black must not be treated as unset"
 
 
 def test_long_section_name_is_truncated_and_section_size_is_limited(
@@ -367,7 +371,7 @@ def test_long_section_name_is_truncated_and_section_size_is_limited(
     monkeypatch.setattr(sections, "MAX_SECTION_ITEMS", 1)
     storefront_env.add_item("flour")
     storefront_env.add_item("flour", text="The same again")
-    with pytest.raises(InvalidInputError, match="has room for 1"):
+    with pytest.raises(InvalidInputError, match="can hold at most 1"):
         storefront_env.add_item("salt")
 
 
@@ -434,7 +438,7 @@ def test_offline_storefront_receives_commissions_later(storefront_env: Storefron
     storefront_env.net.offline.clear()
     storefront_env.net.clock.tick(20)
     storefront_env.post.deliver_all()
-    assert get_commissions(storefront_env) == [("anna", 0, 94)], "two letters, and the last one holds"
+    assert get_commissions(storefront_env) == [("anna", 0, 94)], "the later of the two messages wins"
 
 
 def test_license_requests_and_declines_trigger_notifications(storefront_env: StorefrontEnvironment) -> None:
@@ -459,9 +463,9 @@ def test_license_requests_and_declines_trigger_notifications(storefront_env: Sto
     storefront_env.net.clock.tick()
     storefront_env.post.execute("bert", licenses.request_license, member="anna", text="Now?")
     assert (get_notified_events("anna"), get_notified_events("bert")) == (["asked"], ["declined"]), (
-        "one letter for two wishes"
+        "two requests produce one notification"
     )
     storefront_env.grant_license(name="All")
     assert storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"] == [], (
-        "a licence for all is an answer to everybody"
+        "a license for everyone resolves all requests"
     )

@@ -94,7 +94,7 @@ def test_any_text_is_parsed_and_raw_text_preserved(text: str) -> None:
     if line is None:
         return
     assert line.raw == text
-    assert line.words or line.code, "there is something to look for"
+    assert line.words or line.code, "a line must have search words or a code"
     for amount in filter(None, (line.quantity, line.pack_size)):
         assert amount.milli >= 0
         assert amount.unit in UNITS_BY_CODE
@@ -128,7 +128,7 @@ def test_any_pasted_text_is_parsed(text: str) -> None:
 def test_too_long_list_is_rejected() -> None:
     assert len(parse_list("milk\n" * parse.MAX_LINES)) == parse.MAX_LINES
     for text in ("milk\n" * (parse.MAX_LINES + 1), "x" * (parse.MAX_BYTES + 1), "a, " * parse.MAX_LINES + "a"):
-        with pytest.raises(InvalidInputError, match="too long: at most 1,000 lines and 20,000 bytes are read"):
+        with pytest.raises(InvalidInputError, match="too long. The limit is 1,000 lines and 20,000 bytes"):
             parse_list(text)
 
 

@@ -52,9 +52,9 @@ def test_response_is_parsed_and_null_means_unreachable() -> None:
 @pytest.mark.parametrize(
     ("response", "message"),
     [
-        ("<html>", "not JSON"),
-        ("[1]", "no table"),
-        ('{"code": "InvalidQuery", "message": "Query string malformed"}', "refused: Query string malformed"),
+        ("<html>", "not valid JSON"),
+        ("[1]", "not a JSON object"),
+        ('{"code": "InvalidQuery", "message": "Query string malformed"}', "returned an error: Query string malformed"),
         ('{"code": "Ok", "durations": [[0]]}', "no distances"),
         ('{"code": "Ok", "distances": [[0, 1]], "durations": [[0]]}', "row 1 of 'distances'"),
         ('{"code": "Ok", "distances": [[0]], "durations": [[0], [1]]}', "1 rows"),

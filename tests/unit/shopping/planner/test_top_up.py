@@ -35,7 +35,7 @@ def make_problem(*offers: SupplyOffer, minimum: int = 0) -> PurchaserProblem:
 
 def test_options_do_not_cover_demand_twice() -> None:
     assert order_values(build_objective(make_problem(CHEAP, EXPENSIVE), PlanningMode.BEST)) == [750, 300], (
-        "and not 1,050 for twice as much as is wanted"
+        "1,050 would mean buying twice the demand"
     )
 
 

@@ -89,8 +89,8 @@ def test_explicit_distances_are_parsed(instance_file: Path) -> None:
         "no_empty_markets",
         "any_order",
         "from_0",
-        "with a mark",
-        "in small letters",
+        "with_bom",
+        "lowercase",
     ],
 )
 def test_format_variants_parse_to_same_problem(instance_file: Path, text: str) -> None:

@@ -76,7 +76,7 @@ async def test_stalled_worker_times_out(planner: PlannerClient, monkeypatch: pyt
     await planner.warm_up()
     os.kill(process_id(planner), signal.SIGSTOP)
     monkeypatch.setattr(worker, "STARTUP_ALLOWANCE_S", 0.05)
-    with pytest.raises(NodeError, match="too long"):
+    with pytest.raises(NodeError, match="timed out"):
         await planner.plan(PROBLEM, [replace(QUICK, time_limit_ms=1)])
     assert planner._process is None
 

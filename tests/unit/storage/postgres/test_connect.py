@@ -74,7 +74,9 @@ def test_connection_honors_auth_and_tls_options(tmp_path: Path) -> None:
         assert try_connect(user, target_session_attrs="read-write") == "encrypted: True"
         assert try_connect(user, password="wrong") == "28P01"
         assert try_connect(user, passfile="/nowhere") == "28P01"
-    assert try_connect("scram-sha-256", password="%07") == connect.AUTH_FAILED, "no password has such a sign"
+    assert try_connect("scram-sha-256", password="%07") == connect.AUTH_FAILED, (
+        "control characters are not allowed in passwords"
+    )
     assert try_connect("md5", sslmode="disable") == "encrypted: False"
     assert try_connect("md5", sslrootcert=f"{tmp_path}/stranger.crt") == connect.UNTRUSTED_CERTIFICATE
     assert try_connect("md5", target_session_attrs="standby") == connect.WRONG_SERVER_KIND

@@ -82,9 +82,9 @@ def test_second_writer_is_rejected(tmp_path: Path, store: Database, monkeypatch:
     monkeypatch.setattr("coopnode.storage.postgres.connection.LOCK_TIMEOUT", "50ms")
     store.write(_increment)
     other = postgres.get_server().open_database(tmp_path / "hub")
-    with pytest.raises(StorageError, match="Another node writes to this PostgreSQL database"):
+    with pytest.raises(StorageError, match="Another node is writing to this PostgreSQL database"):
         other.write(_increment)
-    assert _read_count(other) == 1, "it may read"
+    assert _read_count(other) == 1, "the second node can still read"
     store.close()
     assert other.write(_increment) == 2
 
@@ -98,7 +98,7 @@ def test_write_by_another_node_during_outage_is_detected(tmp_path: Path, store: 
     other = postgres.get_server().open_database(tmp_path / "hub")
     other.write(_increment)
     other.close()
-    with pytest.raises(StorageError, match=r"Another node has written .* meanwhile"):
+    with pytest.raises(StorageError, match=r"Another node has written to this PostgreSQL database"):
         store.write(_increment)
     assert _read_count(store) == 2
 
@@ -112,16 +112,16 @@ def test_database_recovers_after_server_outage(store: Database) -> None:
         server.stop()
         _increment(tables)
 
-    with pytest.raises(StorageUnavailableError, match="does not answer"):
+    with pytest.raises(StorageUnavailableError, match="is not responding"):
         store.write(crash)
     assert store.write_error
-    with pytest.raises(StorageUnavailableError, match="does not answer"):
+    with pytest.raises(StorageUnavailableError, match="is not responding"):
         _read_count(store)
-    with pytest.raises(StorageUnavailableError, match="does not answer"):
+    with pytest.raises(StorageUnavailableError, match="is not responding"):
         store.write(_increment)
     assert store.write_failures == 2
     server.start()
-    assert _read_count(store) == 1, "what was acknowledged is there, and no more"
+    assert _read_count(store) == 1, "only the acknowledged write survives"
     assert store.write(_increment) == 2
     assert not store.write_error
 
@@ -139,9 +139,9 @@ def test_restored_database_is_detected(tmp_path: Path, store: Database, lost: st
     postgres.get_server().stop("fast")
     postgres.get_server().start()
     for attempt in (1, 2):
-        with pytest.raises(StaleDatabaseError, match=r"not as the node has left it.* The node starts again"):
+        with pytest.raises(StaleDatabaseError, match=r"is missing recent writes.* The node will restart"):
             store.write(_increment)
-        assert store.write_failures == attempt, "so the node tries, and ends"
+        assert store.write_failures == attempt, "each failure is counted so that the node retries and then exits"
     assert _read_count(store) == 1
 
 
@@ -210,7 +210,7 @@ def test_standby_is_reported_as_read_only(tmp_path: Path, store: Database) -> No
     store.close()
     standby = open_database(tmp_path / "hub", url)
     with pytest.raises(
-        StorageUnavailableError, match=r"is read-only, as a standby is\. Let `store` lead to the one that takes data"
+        StorageUnavailableError, match=r"is read-only; it may be a standby\. Point `store` to the primary"
     ):
         standby.write(_increment)
     standby.close()
@@ -218,14 +218,16 @@ def test_standby_is_reported_as_read_only(tmp_path: Path, store: Database) -> No
 
 def test_missing_database_or_server_is_reported(tmp_path: Path) -> None:
     url = f"postgresql://coopnode@/nobody?host={postgres.get_server().folder}"
-    with pytest.raises(StorageError, match=r"does not exist\. Make it with `createdb`, or correct the setting `store`"):
+    with pytest.raises(
+        StorageError, match=r"does not exist\. Create it with `createdb`, or correct the `store` setting"
+    ):
         open_database(tmp_path / "hub", url)
-    with pytest.raises(StorageUnavailableError, match="does not answer"):
+    with pytest.raises(StorageUnavailableError, match="is not responding"):
         open_database(tmp_path / "hub", "postgresql://coopnode@127.0.0.1:9/hub")
 
 
 def test_invalid_uri_error_does_not_leak_password(tmp_path: Path) -> None:
-    with pytest.raises(StorageError, match="is no address that PostgreSQL understands") as caught:
+    with pytest.raises(StorageError, match="is not a valid PostgreSQL URI") as caught:
         open_database(tmp_path / "hub", "postgresql://coopnode:sec%ret@db.example/hub")
     assert "sec" not in str(caught.value)
 
@@ -233,11 +235,11 @@ def test_invalid_uri_error_does_not_leak_password(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("code", "sentence"),
     [
-        ("53300", "has no connection left"),
-        ("28P01", "Check name and password"),
-        (connect.UNTRUSTED_CERTIFICATE, "certificate of this PostgreSQL is not trusted"),
-        ("57P03", "does not answer"),
-        ("", "does not answer"),
+        ("53300", "has no free connections"),
+        ("28P01", "Check the user name and password"),
+        (connect.UNTRUSTED_CERTIFICATE, "server's certificate is not trusted"),
+        ("57P03", "is not responding"),
+        ("", "is not responding"),
     ],
 )
 def test_connection_errors_are_translated(code: str, sentence: str) -> None:
@@ -245,7 +247,7 @@ def test_connection_errors_are_translated(code: str, sentence: str) -> None:
 
 
 def test_unexpected_error_message_is_passed_through(store: Database) -> None:
-    with pytest.raises(StorageError, match="The PostgreSQL database of this node failed: division by zero"):
+    with pytest.raises(StorageError, match="PostgreSQL error: division by zero"):
         store.read(lambda tables: tables.connection.execute("SELECT 1 / 0"))
 
 
@@ -269,14 +271,14 @@ def test_values_round_trip(store: Database) -> None:
 
 def test_remote_reader_is_notified_of_commits(tmp_path: Path, store: Database) -> None:
     reader = database.open_reader_database(tmp_path, postgres.get_server().url(tmp_path / "hub"))
-    assert reader.wait_for_change(0), "whatever came before"
+    assert reader.wait_for_change(0), "the first wait covers earlier commits"
     assert not reader.wait_for_change(0)
     store.write(_increment)
-    assert reader.wait_for_change(60), "told, and not out of time"
+    assert reader.wait_for_change(60), "woken by the commit, not by the timeout"
     assert _read_count(reader) == 1
     postgres.get_server().stop()
-    with pytest.raises(StorageUnavailableError, match="does not answer"):
+    with pytest.raises(StorageUnavailableError, match="is not responding"):
         reader.wait_for_change(60)
     postgres.get_server().start()
-    assert reader.wait_for_change(0), "whatever came meanwhile"
+    assert reader.wait_for_change(0), "a reconnect covers commits during the outage"
     reader.close()

@@ -60,7 +60,7 @@ def test_prefetched_records_match_individual_reads(
     assert expected[:2] == [(None, None), (b"new", b"new")]
     assert db.read(prefetch_and_read, keys) == expected
     db.write(write_records, MEMBERS[0], {SKUS[1]: b"newer"})
-    assert db.read(read_records, keys)[1] == (b"newer", b"newer"), "forgotten with its snapshot"
+    assert db.read(read_records, keys)[1] == (b"newer", b"newer"), "prefetched data is discarded with its snapshot"
     assert db.read(lambda tables: tables.catalogs.prefetch_listings([])) is None
     db.close()
 

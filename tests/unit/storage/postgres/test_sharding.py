@@ -108,6 +108,6 @@ def test_chunk_missing_on_shard_raises_error(store: Database, read: Callable[[Tr
         store.write(write_records, make_records(3_000, b"saw"))
         return read(tables)
 
-    with pytest.raises(StorageError, match="a part of a catalogue is missing"):
+    with pytest.raises(StorageError, match="part of a catalog is missing"):
         store.read(read_after_concurrent_write)
     assert store.read(read)[b"7"] == b"saw 7"

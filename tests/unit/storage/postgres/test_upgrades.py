@@ -42,10 +42,10 @@ def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pyt
         db.write(lambda tables: tables.meta.set("kept", b"\x01"))
         db.close()
 
-    assert "should you want to go back" in upgrade.backup_before_upgrade(data_dir, None, Environment()).lower()
+    assert "to roll back" in upgrade.backup_before_upgrade(data_dir, None, Environment()).lower()
     (copy,) = upgrade.list_upgrade_backups(data_dir)
     database.PostgresDatabase(data_dir.database, url).close()
-    assert upgrade.backup_before_upgrade(data_dir, None, Environment()) == "", "there is nothing left to take over"
+    assert upgrade.backup_before_upgrade(data_dir, None, Environment()) == "", "no migration is pending"
     backup._extract_backup(copy, None, restored_dir)
     assert read_applied_migrations(restored_dir.database) == [migration.name for migration in old_migrations]
     connection = sqlite3.connect(restored_dir.database)

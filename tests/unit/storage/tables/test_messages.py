@@ -76,7 +76,7 @@ def test_postponed_message_is_due_on_time_or_after_clock_reset(tables: Transacti
 def test_resend_overrides_receipt_and_relay_state(tables: Transaction) -> None:
     message_id = put_message(tables, 0)
     tables.messages.enqueue(message_id, BERT, 0, b"the receipt for it")
-    assert tables.messages.list_unacknowledged() == [], "a receipt is nothing that a person waits for"
+    assert tables.messages.list_unacknowledged() == [], "receipts are not listed as pending messages"
     tables.messages.requeue(message_id, BERT, 7)
     (entry,) = tables.messages.list_unacknowledged()
     tables.messages.reschedule([OutboxEntry(message_id, BERT, None, 0, 1_000, 1, 2, "away")])
@@ -93,7 +93,7 @@ def test_recovery_returns_only_the_members_threads(tables: Transaction) -> None:
     assert tables.messages.list_ids_with_member(BERT, 20) == shared_ids[1:]
     pending_id = put_message(tables, 1, ANNA, 40, other_thread)
     tables.messages.enqueue(pending_id, BERT, 0)
-    assert len(tables.messages.list_ids_with_member(BERT, 0)) == 5, "whom a letter is for stands in the outbox"
+    assert len(tables.messages.list_ids_with_member(BERT, 0)) == 5, "the outbox identifies the recipient"
 
 
 def test_personal_data_can_be_erased_and_thread_deleted(tables: Transaction) -> None:

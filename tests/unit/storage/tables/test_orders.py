@@ -28,7 +28,7 @@ def test_reservations_expire_and_exclude_own_order(tables: Transaction) -> None:
     assert tables.orders.get_reserved_milli("a", "", 0, exclude_thread_id=FIRST) == 3_000
     assert tables.orders.get_reserved_milli("a", "", 0, exclude_thread_id=b"", before_ms=200) == 2_000
     assert tables.orders.get_reserved_milli("b", "", 0, exclude_thread_id=SECOND) == 0, (
-        "what was sold is no longer in the stock"
+        "sold stock is no longer reserved"
     )
     tables.orders.set_reservations(FIRST, [])
     assert tables.orders.list_reservations(FIRST) == []

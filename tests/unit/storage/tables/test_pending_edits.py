@@ -62,4 +62,4 @@ def test_parts_cover_each_row_once_in_key_hash_order(store: Database) -> None:
     keys = [*all_parts[0][1], *all_parts[1][1]]
     assert keys == sorted((key for _, key, _ in rows), key=lambda key: hashlib.sha256(key).digest())
     nibbles = [{hashlib.sha256(key).hexdigest()[0] for key in keys} for _, keys in all_parts[:2]]
-    assert nibbles[0].isdisjoint(nibbles[1]), "no subtree is cut in two"
+    assert nibbles[0].isdisjoint(nibbles[1]), "no subtree is split across parts"

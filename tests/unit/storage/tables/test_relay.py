@@ -33,7 +33,7 @@ def test_envelopes_are_returned_in_arrival_order_until_dropped(tables: Transacti
     )
     assert sizes == (40, 20, 10)
     tables.relay.delete_envelopes(BERT, [bytes([0])])
-    assert tables.relay.has_envelope(bytes([0])), "each drops its own mail alone"
+    assert tables.relay.has_envelope(bytes([0])), "a member can drop only their own envelopes"
     tables.relay.delete_envelopes(ANNA, [bytes([0]), b"never there"])
     assert not tables.relay.has_envelope(bytes([0]))
     assert tables.relay.delete_before(99) == 2

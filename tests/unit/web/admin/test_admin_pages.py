@@ -108,15 +108,15 @@ async def stock_quantity(node: RunningNode, sku: str) -> Any:
 
 async def test_login_link_works_once(node: RunningNode) -> None:
     link = await new_login_token(node)
-    assert "Log in with this browser" in parse_page(await node.get(f"/login/{link}")).text
+    assert "Log in on this browser" in parse_page(await node.get(f"/login/{link}")).text
     assert (
-        "Log in with this browser" in parse_page(await node.get(f"/login/{link}")).text
+        "Log in on this browser" in parse_page(await node.get(f"/login/{link}")).text
     )  # a GET does not consume the link
     response = await submit_login(node, token=link, to="/own/stock")
     assert (response.status, response.headers["Location"]) == (303, "/own/stock")
     assert {"HttpOnly", "SameSite=Strict", "Path=/"} <= set(response.headers["Set-Cookie"].split("; "))
-    assert "has been used or is too old" in parse_page(await submit_login(node, token=link), 403).text
-    assert "has been used or is too old" in parse_page(await node.get(f"/login/{link}")).text
+    assert "has expired or was already used" in parse_page(await submit_login(node, token=link), 403).text
+    assert "has expired or was already used" in parse_page(await node.get(f"/login/{link}")).text
 
 
 async def test_unconsumed_login_link_would_be_reusable(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -187,11 +187,11 @@ async def test_open_redirects_are_prevented(node: RunningNode) -> None:
 # CSRF and brute-force defenses, each tested on and off
 
 ATTACKS = {
-    "a page at another port": ("check_origin", {"Origin": "http://127.0.0.1:1"}, {}),
-    "a page of another site": ("check_origin", {"Sec-Fetch-Site": "cross-site"}, {}),
-    "a page without an address": ("check_origin", {"Origin": "null"}, {}),
-    "a form that was not made here": ("check_form", {}, {"form": "0" * 64}),
-    "a name that leads here for a moment": (
+    "origin on another port": ("check_origin", {"Origin": "http://127.0.0.1:1"}, {}),
+    "cross-site request": ("check_origin", {"Sec-Fetch-Site": "cross-site"}, {}),
+    "null origin": ("check_origin", {"Origin": "null"}, {}),
+    "forged CSRF token": ("check_form", {}, {"form": "0" * 64}),
+    "DNS rebinding": (
         "check_host",
         {"Host": "elsewhere.example", "Origin": "http://elsewhere.example"},
         {},
@@ -222,7 +222,7 @@ async def test_passphrase_guessing_is_throttled(
     if not defended:
         monkeypatch.setattr(sessions.LoginThrottle, "check", lambda *_: None)
     for _ in range(sessions.MAX_FREE_ATTEMPTS):
-        assert "This is not the passphrase." in parse_page(await submit_login(node, passphrase="guess"), 403).text
+        assert "Incorrect passphrase." in parse_page(await submit_login(node, passphrase="guess"), 403).text
     response = await submit_login(node, passphrase=PASSPHRASE)
     assert response.status == (429 if defended else 303)
     assert session_token(await submit_login(node, token=await new_login_token(node)), node)  # a login link still works
@@ -263,7 +263,7 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
         "tax_included": "1",
         "attributes": "Flour: rye\nSalt: 1.8 %",
     }
-    assert "Your shop is empty" in parse_page(await member.get("/own/stock")).text
+    assert "No products yet" in parse_page(await member.get("/own/stock")).text
     assert (await member.post_form("/own/stock/article", is_new="1", **product)).status == 303
     stored = (await node.perform(inventory_operations.show_listing, sku="rye-bread"))["listing"]
     assert stored == {
@@ -279,7 +279,7 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
     form = parse_page(await member.get("/own/stock/article?sku=rye-bread"))
     assert {"Rye bread", "4.20", "12", "Food > Bread", "7"} <= set(form.attribute_values("input", "value"))
     again = await member.post_form("/own/stock/article", is_new="1", sku="rye-bread", **product)
-    assert "You have an article with this number already." in parse_page(again, 400).text
+    assert "You already have a product with this SKU." in parse_page(again, 400).text
     invalid = parse_page(
         await member.post_form("/own/stock/article", sku="rye-bread", **product | {"price": "dear"}), 400
     )
@@ -292,9 +292,9 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
     assert await stock_quantity(node, "rye") == "2.5"
     assert (await member.post_form("/own/stock/quantity", sku="rye-bread", quantity="many")).status == 400
     assert "Rye bread" in parse_page(await member.get("/own/stock?q=RYE")).text
-    assert "You have no such article." in parse_page(await member.get("/own/stock?q=wheat")).text
+    assert "No matching products." in parse_page(await member.get("/own/stock?q=wheat")).text
     assert (await member.post_form("/own/stock/remove", sku="rye-bread")).status == 303
-    assert "Your shop is empty" in parse_page(await member.get("/own/stock")).text
+    assert "No products yet" in parse_page(await member.get("/own/stock")).text
 
 
 async def test_fields_missing_from_the_form_are_preserved(node: RunningNode, member: AdminSession) -> None:
@@ -335,14 +335,14 @@ async def test_editing_the_title_preserves_tax_fields(
 async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, member: AdminSession) -> None:
     shipping_method = {"name": "Cargo bike", "fee": "4.50", "free_from": "40", "within_km": "7,5", "days_most": "2"}
     invalid = parse_page(await member.post_form("/own/delivery", **shipping_method | {"fee": ""}), 400)
-    assert "Say what it costs" in invalid.text
+    assert "Enter the shipping rate" in invalid.text
     assert "Cargo bike" in invalid.attribute_values("input", "value")
     assert (
-        "in kilometres"
+        "in kilometers"
         in parse_page(await member.post_form("/own/delivery", **shipping_method | {"within_km": "0"}), 400).text
     )
     assert (
-        "whole numbers"
+        "as a whole number"
         in parse_page(await member.post_form("/own/delivery", **shipping_method | {"days_most": "soon"}), 400).text
     )
     assert (await member.post_form("/own/delivery", **shipping_method)).status == 303
@@ -353,23 +353,25 @@ async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, 
     hours = {"name": "Anna's Tools", "opening_hours": "Mon-Fri 8-18, Sa 8-12"}
     assert (await member.post_form("/own/profile", **hours)).status == 303
     assert (
-        "like this: Mo-Fr"
+        "in this form: Mo-Fr"
         in parse_page(await member.post_form("/own/profile", **hours | {"opening_hours": "ask"}), 400).text
     )
     rendered = parse_page(await node.get(f"/members/{node.node.context.member_id.hex()}")).text
     assert "Mo-Fr 08:00-18:00 Sa 08:00-12:00" in rendered
-    assert "€4.50, free from €40.00" in rendered
-    assert "up to 7.5 km away, 2 days" in rendered
+    assert "€4.50, free on orders of €40.00 or more" in rendered
+    assert "within 7.5 km, 2 days" in rendered
 
     assert (await member.post_form("/own/delivery/remove", name="Cargo bike")).status == 303
-    assert "So far buyers must come to you" in parse_page(await member.get("/own/delivery")).text
+    assert "You currently offer pickup only" in parse_page(await member.get("/own/delivery")).text
 
 
 async def test_unmatched_list_item_can_become_a_request(node: RunningNode, member: AdminSession) -> None:
     fields = {"text": "3 blue wombats"}
     page = parse_page(await node.request("POST", "/list", data=fields, headers={"Cookie": member.cookie}))
-    assert "Look for 3 blue wombats" in page.text
-    assert "Look for" not in parse_page(await node.request("POST", "/list", data=fields)).text, "a guest asks a member"
+    assert "Request 3 blue wombats" in page.text
+    assert "Request 3 blue wombats" not in parse_page(await node.request("POST", "/list", data=fields)).text, (
+        "guests cannot post requests"
+    )
     assert (await member.post_form("/own/wanted", what="3 blue wombats")).headers["Location"] == "/wanted?done=told"
     rendered = parse_page(await node.get("/wanted")).text
     assert "3 pieces blue wombats" in rendered
@@ -381,7 +383,7 @@ async def test_unmatched_list_item_can_become_a_request(node: RunningNode, membe
         if tag == "input" and field.get("type") == "hidden" and field["name"] == "what"
     )
     assert (await member.post_form("/own/wanted/remove", what=key)).status == 303
-    assert "Nobody is looking for anything now" in parse_page(await node.get("/wanted")).text
+    assert "No open requests" in parse_page(await node.get("/wanted")).text
 
 
 @pytest.fixture
@@ -414,10 +416,10 @@ async def test_member_saves_lists_and_selections(node_with_supplier: RunningNode
         for tag, field in again.tags
         if tag == "input" and field.get("name") == "take1" and "checked" in field
     ]
-    assert ticked == [first], "what was chosen once holds for every list"
+    assert ticked == [first], "a saved selection applies to every list"
     guest = parse_page(await node.request("POST", "/list", data={"text": "flour", "form": member.form}))
     assert len([field for tag, field in guest.tags if tag == "input" and "checked" in field]) == 2, (
-        "and for nobody else"
+        "but not to other users"
     )
 
     assert (await member.post_form("/own/lists", list=encoded_list, name="Saturday")).status == 303
@@ -426,7 +428,7 @@ async def test_member_saves_lists_and_selections(node_with_supplier: RunningNode
     assert encoded_list in shown_lists.attribute_values("input", "value")
     assert (await node.get("/own/lists")).status == 303
     assert (await member.post_form("/own/lists/remove", name="Saturday")).status == 303
-    assert "You keep no list yet" in parse_page(await member.get("/own/lists")).text
+    assert "No saved lists yet" in parse_page(await member.get("/own/lists")).text
 
 
 def upload_form(member: AdminSession, content: bytes, **fields: str) -> aiohttp.FormData:
@@ -445,19 +447,23 @@ async def test_import_reports_results(node: RunningNode, member: AdminSession, m
         return await node.request("POST", "/own/stock/import", data=form, headers=headers)
 
     report = parse_page(await send(upload_form(member, bad))).text
-    assert "1 bad row: nothing was changed" in report
+    assert "1 invalid row. No changes were made" in report
     assert "row 20002: has no title" in report
     assert (await node.perform(inventory_operations.list_listings))["total"] == 0
-    assert "20,000 articles imported" in parse_page(await send(upload_form(member, bad, keep_going="1"))).text
+    assert "20,000 products imported" in parse_page(await send(upload_form(member, bad, keep_going="1"))).text
     assert (await node.perform(inventory_operations.list_listings))["total"] == 20_000
     twice = await asyncio.gather(*(send(upload_form(member, rows[: rows.index(b"n900,")])) for _ in range(2)))
-    assert all("articles imported" in parse_page(response).text for response in twice), "a button may be pressed twice"
+    assert all("products imported" in parse_page(response).text for response in twice), (
+        "a duplicate submission is harmless"
+    )
     assert "is a PDF document" in parse_page(await send(upload_form(member, b"%PDF-1.7")), 400).text
     assert (await send(upload_form(AdminSession(node, member.token, "0" * 64), rows))).status == 403
     assert (await node.request("POST", "/own/stock/import", data={"form": member.form}, headers=headers)).status == 400
     monkeypatch.setattr(inventory_import, "_UPLOAD_TIMEOUT_S", 0)
     monkeypatch.setattr(inventory_import, "_receive_upload", lambda *_: asyncio.Event().wait())
-    assert "Choose the file again" in parse_page(await send(upload_form(member, b"x")), 400).text, "it never arrives"
+    assert "Please upload the file again" in parse_page(await send(upload_form(member, b"x")), 400).text, (
+        "the upload times out"
+    )
 
 
 async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, member: AdminSession) -> None:
@@ -466,24 +472,24 @@ async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, me
         return await node.request("POST", f"/own/stock/import{path}", data=data, headers=headers)
 
     mapping_response = await send("", upload_form(member, b"Nr;Warenbezeichnung;Bem\n1;Brot;frisch\n2;Salz;grob\n"))
-    assert "These are your columns: right?" in parse_page(mapping_response).text
-    assert "by a word in its name" in parse_page(mapping_response).text
+    assert "Map columns to fields" in parse_page(mapping_response).text
+    assert "a word in the column name matches" in parse_page(mapping_response).text
     assert (await node.perform(inventory_operations.list_listings))["total"] == 0
 
     name = re.findall(r'name="file" value="([^"]+)"', mapping_response.text)[0]
     form = {"form": member.form, "file": name, "column-0": "sku", "column-1": "", "column-2": ""}
-    assert "One column must be the name of the article" in parse_page(await send("/go-on", form), 400).text
+    assert "One column must be mapped to the product name" in parse_page(await send("/go-on", form), 400).text
     rendered = parse_page(await send("/go-on", form | {"column-1": "title", "look": "1"})).text
-    assert "2 new articles" in rendered
+    assert "2 new products" in rendered
     assert (await node.perform(inventory_operations.list_listings))["total"] == 0
-    assert "2 articles imported" in parse_page(await send("/go-on", form | {"column-1": "title"})).text
+    assert "2 products imported" in parse_page(await send("/go-on", form | {"column-1": "title"})).text
     assert (await node.perform(inventory_operations.list_listings))["total"] == 2
-    assert "Choose the file again" in parse_page(await send("/go-on", form), 400).text
+    assert "Please upload the file again" in parse_page(await send("/go-on", form), 400).text
 
     # The mapping is remembered for the next file with these columns.
     again = upload_form(member, b"Nr;Warenbezeichnung;Bem\n2;Meersalz;\n", look="1")
     rendered = parse_page(await send("", again)).text
-    assert "1 changed · 0 the same · 1 not in the file" in rendered.replace("\n", " ")
+    assert "1 changed · 0 unchanged · 1 not in the file" in rendered.replace("\n", " ")
 
 
 async def test_known_formats_need_no_column_mapping(node: RunningNode, member: AdminSession) -> None:
@@ -492,16 +498,16 @@ async def test_known_formats_need_no_column_mapping(node: RunningNode, member: A
         content = (Path(__file__).parents[4] / "examples" / "formats" / name).read_bytes()
         form = upload_form(member, content, look="1")
         rendered = parse_page(await node.request("POST", "/own/stock/import", data=form, headers=headers)).text
-        assert f"{product_count} new article" in rendered
-        assert "These are your columns" not in rendered
+        assert f"{product_count} new product" in rendered
+        assert "Map columns to fields" not in rendered
 
 
 async def test_inventory_export(node: RunningNode, member: AdminSession) -> None:
-    assert "Download your stock" not in parse_page(await member.get("/own/stock")).text
+    assert "Export products" not in parse_page(await member.get("/own/stock")).text
     await node.publish(
         listing_record("h", "Hammer", price_minor=500, currency="EUR"), stock_record("h", said_ms=1, available=True)
     )
-    assert "Download your stock" in parse_page(await member.get("/own/stock")).text
+    assert "Export products" in parse_page(await member.get("/own/stock")).text
     response = await member.get("/own/stock/export?format=google")
     assert response.headers["Content-Disposition"] == 'attachment; filename="stock.xml"'
     assert "/listing/" in response.text
@@ -537,20 +543,20 @@ async def test_every_proposal_kind_has_a_form(node: RunningNode, member: AdminSe
     rendered = parse_page(await member.get(response.headers["Location"])).text
     assert "What now?" in rendered
     assert expected in rendered
-    assert "To be looked at again on" in rendered
+    assert "Due for review on" in rendered
 
 
 async def test_invalid_proposal_shows_error_and_keeps_input(node: RunningNode, member: AdminSession) -> None:
     spend = {"kind": "spend", "title": "A van", "amount": "much", "currency": "EUR", "to": "Garage"}
     response = parse_page(await member.post_form("/own/propose", **spend), 400)
-    assert "Write the amount as a number" in response.text
+    assert "Enter the amount as a number" in response.text
     assert {"A van", "much", "Garage"} <= set(response.attribute_values("input", "value"))
     rule = {"kind": "rule", "title": "Quick", "decision": "ordinary"}
-    assert "at least one thing" in parse_page(await member.post_form("/own/propose", **rule), 400).text
-    assert "not a length of time" in parse_page(await member.post_form("/own/propose", **rule, notice="soon"), 400).text
+    assert "at least one value" in parse_page(await member.post_form("/own/propose", **rule), 400).text
+    assert "not a valid duration" in parse_page(await member.post_form("/own/propose", **rule, notice="soon"), 400).text
     offered = parse_page(await member.get("/own/propose?kind=appeal")).text
-    assert "Why I should stay" not in offered, "nobody wants to expel this member"
-    assert "Admit a business" not in offered, "nobody has applied"
+    assert "Why I should stay" not in offered, "this member is not being expelled"
+    assert "Admit a member" not in offered, "there are no applications"
 
 
 async def test_member_votes_and_comments(node: RunningNode, member: AdminSession) -> None:
@@ -558,18 +564,18 @@ async def test_member_votes_and_comments(node: RunningNode, member: AdminSession
     path = proposed.headers["Location"].partition("?")[0]
     await wait_until_poll_opens(node, path)
     rendered = parse_page(await member.get(path))
-    assert "Your ballot is missing." in rendered.text
+    assert "You have not voted yet." in rendered.text
     assert "coopnode vote cast" not in rendered.text
     assert "coopnode vote cast" in parse_page(await node.get(path)).text  # for a guest
     admin_path = f"/own{path}"
     assert (await member.post_form(f"{admin_path}/ballot", choice="yes", why="We need one")).status == 303
     assert (await member.post_form(f"{admin_path}/comment", text="Which colour?")).status == 303
     after = parse_page(await member.get(f"{path}?done=voted")).text
-    assert "Your ballot is on its way." in after
-    assert "Your ballot is here, not counted yet" in after
+    assert "Your ballot has been submitted." in after
+    assert "Your ballot is recorded but not yet counted" in after
     assert "We need one" in after
     assert "Which colour?" in after
-    assert "waits for your ballot" not in parse_page(await member.get("/own")).text
+    assert "needs your vote" not in parse_page(await member.get("/own")).text
     assert "Nobody" not in parse_page(await member.get("/own/propose")).text
     assert (await member.post_form("/own/propose", title="", kind="yes_no")).status == 400
 
@@ -595,7 +601,7 @@ async def test_every_ballot_type_has_a_form(node: RunningNode, member: AdminSess
     await wait_until_poll_opens(node, path)
     assert (await member.post_form(f"/own{path}/ballot", **fields)).status == 303
     assert (await node.perform(governance_operations.show_proposal, proposal=poll["id"]))["mine"]["choice"] == expected
-    assert "Change my ballot" in parse_page(await member.get(path)).text
+    assert "Change vote" in parse_page(await member.get(path)).text
 
 
 async def test_dashboard_health_and_profile_pages(node: RunningNode, member: AdminSession) -> None:
@@ -607,7 +613,7 @@ async def test_dashboard_health_and_profile_pages(node: RunningNode, member: Adm
     assert "Since 1950." in parse_page(await member.get(saved.headers["Location"])).text
     assert "47.05000, 8.30590" in parse_page(await member.get("/own/profile")).attribute_values("input", "value")
     assert (
-        "Write the place as two numbers"
+        "Enter the location as coordinates"
         in parse_page(await member.post_form("/own/profile", **fields | {"place": "x"}), 400).text
     )
 
@@ -633,7 +639,7 @@ async def test_product_image_upload_and_removal(node: RunningNode, member: Admin
         return await node.request("POST", "/own/stock/picture", data=form(), headers=headers)
 
     assert (await send(png.getvalue(), "0" * 64)).status == 403
-    assert "not a picture that can be read" in parse_page(await send(b"hammer"), 400).text
+    assert "This image cannot be read" in parse_page(await send(b"hammer"), 400).text
     assert (await send(png.getvalue())).status == 303
     await node.wait_for_index()
     (address,) = {
@@ -645,7 +651,7 @@ async def test_product_image_upload_and_removal(node: RunningNode, member: Admin
         assert (response.status, response.content_type) == (200, "image/webp")
         assert "immutable" in response.headers["Cache-Control"]
     price_minor = (await node.json(f"/api/v1/listings/{node.node.context.member_id.hex()}/h"))["price"]["minor"]
-    assert price_minor == 500, "all else stays"
+    assert price_minor == 500, "the other fields are unchanged"
     assert (await member.post_form("/own/stock/picture/remove", sku="h")).status == 303
     assert "/picture/" not in (await node.get("/?q=hammer")).text
 
@@ -662,9 +668,9 @@ async def test_member_creates_a_storefront(node: RunningNode, member: AdminSessi
     page = parse_page(await node.get(path))
     assert "Since 1950." in page.text
     assert "Hammer" in page.text
-    assert "/votes" not in page.attribute_values("a", "href"), "the co-op's frame is not around it"
+    assert "/votes" not in page.attribute_values("a", "href"), "a storefront has no co-op navigation"
     assert "Soap" not in parse_page(await node.get(f"{path}?category=Tools")).text
-    assert "1 article for “soap”" in parse_page(await node.get(f"{path}?q=soap")).text
+    assert "1 result for “soap”" in parse_page(await node.get(f"{path}?q=soap")).text
     assert "letters or digits" in parse_page(await member.post_form("/own/storefront", front_name="!"), 400).text
     assert (await member.post_form("/own/storefront/remove", front_key="anna-s-corner")).status == 303
-    assert "no such shop" in parse_page(await node.get(path), 404).text
+    assert "Shop not found" in parse_page(await node.get(path), 404).text

@@ -50,38 +50,38 @@ async def test_feed_is_added_run_reviewed_and_removed(member: AdminSession, tmp_
     node, file = member.node, tmp_path / "stock.csv"
     assert (await node.get("/own/feeds")).status == 303
     invalid = parse_page(await member.post_form("/own/feeds", name="My till", address="https://shop.example"), 400)
-    assert "cannot be the name of a feed" in invalid.text
+    assert "is not a valid feed name" in invalid.text
     assert "https://shop.example" in invalid.attribute_values("input", "value")  # the input is preserved
     assert (
-        "Files are added on the machine"
+        "File feeds must be added on your node's machine"
         in parse_page(await member.post_form("/own/feeds", name="till", address=str(file)), 400).text
     )
     response = await member.post_form(
         "/own/feeds", name="near", address="http://127.0.0.1:9", missing="keep", secret="a:b c"
     )
     assert response.headers["Location"] == "/own/feeds/near?done=reading"
-    assert "a:b c" not in await reload_until_shown(member, "/own/feeds/near", "leads into the network of your node")
+    assert "a:b c" not in await reload_until_shown(member, "/own/feeds/near", "private network")
 
     write_csv(file, 10)
     await node.perform(feed_operations.add_feed, name="till", address=str(file))
     await member.post_form("/own/feeds/till", do="run")
-    page_text = await reload_until_shown(member, "/own/feeds/till", "in step")
-    assert "10 new, 0 changed, 0 gone" in page_text
+    page_text = await reload_until_shown(member, "/own/feeds/till", "Up to date")
+    assert "10 new, 0 changed, 0 missing" in page_text
     assert await count_listings(node) == 10
 
     write_csv(file, 2)
     preview = parse_page(await member.post_form("/own/feeds/till", do="try")).text
-    assert "8 of 10 articles are missing at once." in preview
+    assert "8 of 10 products have disappeared at once." in preview
     assert await count_listings(node) == 10
     await member.post_form("/own/feeds/till", do="run")
-    await reload_until_shown(member, "/own/feeds", "asks you")
-    assert "8 of 10 articles are missing at once." in parse_page(await member.get("/own/health")).text
+    await reload_until_shown(member, "/own/feeds", "Needs review")
+    assert "8 of 10 products have disappeared at once." in parse_page(await member.get("/own/health")).text
     await member.post_form("/own/feeds/till", do="accept")
-    await reload_until_shown(member, "/own/feeds/till", "0 new, 0 changed, 8 gone")
+    await reload_until_shown(member, "/own/feeds/till", "0 new, 0 changed, 8 missing")
     assert await count_listings(node) == 2
 
     assert (await member.post_form("/own/feeds/till", do="pause")).status == 303
-    assert "rests" in parse_page(await member.get("/own/feeds")).text
+    assert "Paused" in parse_page(await member.get("/own/feeds")).text
     assert (await member.post_form("/own/feeds/till", do="go")).status == 303
     assert (await member.post_form("/own/feeds/till", do="burn")).status == 400
     assert (await member.post_form("/own/feeds/till", do="remove")).headers["Location"] == "/own/feeds?done=forgotten"

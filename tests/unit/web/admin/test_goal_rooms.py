@@ -73,15 +73,15 @@ async def test_every_action_has_a_form(room_coop: RoomEnvironment, room: str, ba
     await submit_action(bakery, room, "say", text="It goes well.")
     page = parse_page(await bakery.get(f"{ROOMS}/{room}"))
     for expected in (
-        *("5,200", "4,100", "Signed by bakery, solar", "saving 120 96 … 156", "Mount them", "taken on"),
-        *("One panel is broken", "1.5 hours together", "It goes well.", "measured once"),
+        *("5,200", "4,100", "Approved by bakery, solar", "saving 120 96 … 156", "Mount them", "accepted"),
+        *("One panel is broken", "1.5 hours in total", "It goes well.", "1 check-in"),
     ):
         assert expected in page.text, expected
-    assert "Take it back" in page.text
+    assert "Withdraw" in page.text
     await submit_action(bakery, room, "drop", key=(await room_detail(bakery.node, room))["hours"][0]["key"])
-    assert "1.5 hours together" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "1.5 hours in total" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     await submit_action(bakery, room, "close", result="partly", why="winter was long")
-    assert "The goal is partly reached" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "Goal partly achieved" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     await submit_action(bakery, room, "next", title="The other half")
     assert (await room_detail(bakery.node, room))["title"] == "The other half"
 
@@ -91,9 +91,9 @@ async def test_invalid_form_shows_error_and_keeps_input(room: str, bakery: Admin
     page = parse_page(
         await bakery.post_form(f"{ROOMS}/{room}", act="scenario", name="Heat", table="no line", text=note), 400
     )
-    assert "is no line of a table" in page.text
+    assert "is not a valid row" in page.text
     assert note in page.text
-    assert "There is no room" in parse_page(await bakery.get(f"{ROOMS}/ffff"), 404).text
+    assert "Room 'ffff' not found" in parse_page(await bakery.get(f"{ROOMS}/ffff"), 404).text
 
 
 async def test_new_room_has_invitees_and_metrics(node: RunningNode, bakery: AdminSession) -> None:
@@ -105,7 +105,7 @@ async def test_new_room_has_invitees_and_metrics(node: RunningNode, bakery: Admi
     assert detail["proposals"][0]["measures"][0]["to"] == "3"
     text = parse_page(await bakery.get(ROOMS)).text
     assert "Warm water" in text
-    assert "Say in a few words" in parse_page(await bakery.post_form(ROOMS), 400).text
+    assert "Enter a short title" in parse_page(await bakery.post_form(ROOMS), 400).text
 
 
 async def test_dashboard_shows_unread_messages_until_viewed(
@@ -123,12 +123,12 @@ async def test_goal_change_shows_only_the_differences(
     room_coop.perform("solar", room, "agree")
     room_coop.perform("solar", room, "propose", {**GOAL, "budget": "9000 EUR", "measures": ["Gas: 9 -> 3"]})
     text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    changes = text[text.index("What waits for you") : text.index("Goal and measures")]
-    for expected in ("€9,000", "Gas", "No longer measured: Energy", "All else stays"):
+    changes = text[text.index("Your next steps") : text.index("Goal and metrics")]
+    for expected in ("€9,000", "Gas", "Metrics removed: Energy", "All other approved terms stay the same"):
         assert expected in changes
     assert "The oven" not in changes
     await submit_action(bakery, room, "decline", why="Gas is gone")
-    assert "bakery has said no" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "bakery declined" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
 
 
 async def test_hostile_content_does_not_break_the_page(
@@ -148,7 +148,7 @@ async def test_hostile_content_does_not_break_the_page(
     for name in ("a", "b"):
         room_coop.perform("solar", room, "reading", {"measure": name, "value": "-999999999999999", "on": "1970-01-02"})
     response = await bakery.get(f"{ROOMS}/{room}")
-    assert "It divides by zero." in parse_page(response).text
+    assert "Division by zero." in parse_page(response).text
     for bad in ("<b>x", "<i>Less", "<script>"):
         assert bad not in response.text
 
@@ -162,7 +162,7 @@ async def test_large_room_page_is_truncated(
         room_coop.net.clock.tick(1)
         room_coop.perform("solar", room, "task", {"title": f"Junk {number}"})
     text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    assert "3 more things of this room are only in its file" in text
+    assert "3 more items from this room are only available in" in text
     assert [title in text for title in ("Mount the panels", "Junk 0", "Junk 2", "Junk 3")] == [True, False, False, True]
 
 
@@ -171,7 +171,7 @@ async def test_guest_link_grants_access_and_can_be_reset(room: str, bakery: Admi
     location = (await bakery.post_form(invite, guest="Gil", role="expert")).headers["Location"]
     link = re.search(r"/room/[\w-]{28}", parse_page(await bakery.get(location)).text)
     assert link
-    assert "called so already" in parse_page(await bakery.post_form(invite, guest="gil", role="expert"), 400).text
+    assert "already has this name" in parse_page(await bakery.post_form(invite, guest="gil", role="expert"), 400).text
     gil = GuestBrowser(node)
     response = await gil.get(link[0])
     assert (response.headers["Cache-Control"], response.headers["X-Robots-Tag"]) == ("no-store", "noindex")
@@ -183,7 +183,9 @@ async def test_guest_link_grants_access_and_can_be_reset(room: str, bakery: Admi
         in parse_page(await gil.post(link[0], {"act": "close", "result": "reached", "why": "!"}), 400).text
     )
     assert (await gil.post(link[0], {"act": "say", "text": "!"}, Origin="http://other.test")).status == 403
-    assert "The private link for" not in parse_page(await gil.get(f"{link[0]}?link=1")).text, "he has it"
+    assert "Private link for" not in parse_page(await gil.get(f"{link[0]}?link=1")).text, (
+        "the guest already has the link"
+    )
     location = (await bakery.post_form(f"{ROOMS}/{room}/link", guest="Gil")).headers["Location"]
     again = re.search(r"/room/[\w-]{28}", parse_page(await bakery.get(location)).text)
     assert again
@@ -191,7 +193,7 @@ async def test_guest_link_grants_access_and_can_be_reset(room: str, bakery: Admi
 
 
 async def test_room_can_be_deleted_after_closing(room_coop: RoomEnvironment, room: str, bakery: AdminSession) -> None:
-    assert "Leave the room first" in parse_page(await bakery.post_form(f"{ROOMS}/{room}/forget"), 400).text
+    assert "Leave or close the room" in parse_page(await bakery.post_form(f"{ROOMS}/{room}/forget"), 400).text
     await submit_action(bakery, room, "close", result="reached", why="it is")
     assert (await bakery.post_form(f"{ROOMS}/{room}/forget")).headers["Location"] == f"{ROOMS}?done=gone"
     assert (await bakery.get(f"{ROOMS}/{room}")).status == 404
@@ -200,16 +202,21 @@ async def test_room_can_be_deleted_after_closing(room_coop: RoomEnvironment, roo
 async def test_guest_opens_a_goal_room(node: RunningNode, bakery: AdminSession) -> None:
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
     page = await guest.page("/goal")
-    assert "the node of bakery acts for you" in page.text
+    assert "bakery stores and sends your messages on your behalf" in page.text
     fields = {"problem": "My shop is cold", "goal": "20 degrees in winter", "name": "Gil", "ask": solar}
-    assert "at least one member" in parse_page(await guest.post("/goal", fields | {"ask": ""}), 400).text
+    assert "Select between 1 and 8 members" in parse_page(await guest.post("/goal", fields | {"ask": ""}), 400).text
     room_path = (await guest.post("/goal", fields)).headers["Location"]
     text = (await guest.page(room_path)).text
-    for expected in ("20 degrees in winter", "My shop is cold", "Keep this address", "Still to sign: solar"):
+    for expected in (
+        "20 degrees in winter",
+        "My shop is cold",
+        "Bookmark this page",
+        "Waiting for approval from solar",
+    ):
         assert expected in text
     response = await guest.post(f"{room_path}/invite", {"guest": "Cousin", "role": "partner", "email": "a@b.test"})
-    assert "The private link for Cousin" in (await guest.page(response.headers["Location"])).text
-    assert "The private link for" not in (await guest.page(f"{room_path}?link=1")).text
+    assert "Private link for Cousin" in (await guest.page(response.headers["Location"])).text
+    assert "Private link for" not in (await guest.page(f"{room_path}?link=1")).text
     assert (await bakery.get("/goal")).headers["Location"] == ROOMS
 
 
@@ -218,14 +225,17 @@ async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: Admi
     guest, solar = GuestBrowser(node), (await member_ids(node))["solar"]
     room_path = (await guest.post("/goal", {"goal": "Warm", "name": "Gil", "ask": solar})).headers["Location"]
     page = await guest.get(room_path)
-    assert "Your way back to this page" in parse_page(page).text
+    assert "Save your link to this page" in parse_page(page).text
     assert "<svg" in page.text
-    assert "no e-mail address" in parse_page(await guest.post(room_path, {"act": "email", "email": "gil"}), 400).text
+    assert (
+        "not a valid email address"
+        in parse_page(await guest.post(room_path, {"act": "email", "email": "gil"}), 400).text
+    )
     assert (await guest.post(room_path, {"act": "email", "email": "gil@a.test"})).headers[
         "Location"
     ] == f"{room_path}#keep"
-    assert "e-mails to gil@a.test" in (await guest.page(room_path)).text
-    assert "Guests of your node" in parse_page(await bakery.get(ROOMS)).text
+    assert "emails sent to gil@a.test" in (await guest.page(room_path)).text
+    assert "Your guests" in parse_page(await bakery.get(ROOMS)).text
     (entry,) = (await node.perform(guests.list_guests))["guests"]
     response = await bakery.post_form(f"{ROOMS}/{entry['room']}/link", **{"from": "list", "guest": "Gil"})
     text = parse_page(await bakery.get(response.headers["Location"])).text
@@ -233,8 +243,7 @@ async def test_operator_resets_a_lost_guest_link(node: RunningNode, bakery: Admi
     assert again
     assert ((await guest.get(room_path)).status, (await guest.get(again[0])).status) == (404, 200)
     assert (
-        "has no guest"
-        in parse_page(await bakery.post_form(f"{ROOMS}/{entry['room']}/link", **{"from": "list"}), 400).text
+        "No guest" in parse_page(await bakery.post_form(f"{ROOMS}/{entry['room']}/link", **{"from": "list"}), 400).text
     )
 
 
@@ -244,7 +253,7 @@ async def test_task_dependencies_survive_edits_in_a_long_plan(room: str, bakery:
     last = [entry["key"] for entry in (await room_detail(bakery.node, room))["tasks"]][-1]
     await submit_action(bakery, room, "task", key=last, after="\nStep 00\nStep 01")
     page = (await bakery.get(f"{ROOMS}/{room}")).text
-    assert page.count('name="after" value="') < 100, "not each task under each other"
+    assert page.count('name="after" value="') < 100, "the page must not list every task under every other"
     form = page[page.index(f'id="task{last}"') :]
     previous = re.search(r'name="was-after" value="([^"]*)"', form)
     assert previous
@@ -271,7 +280,7 @@ async def test_guest_actions_are_rate_limited(node: RunningNode, monkeypatch: py
     assert {(await guest.post(room_path, fields)).status for _ in range(checkout.MAX_ROOM_ACTIONS_PER_MINUTE)} == {303}
     page = await guest.post(room_path, fields)
     assert "Wait a minute" in parse_page(page, 429).text
-    assert page.text.count("Again!") > checkout.MAX_ROOM_ACTIONS_PER_MINUTE, "it still stands in its form"
+    assert page.text.count("Again!") > checkout.MAX_ROOM_ACTIONS_PER_MINUTE, "the input is preserved"
 
 
 async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None:
@@ -280,9 +289,9 @@ async def test_guest_goals_respect_the_hourly_setting(node: RunningNode) -> None
     core = node.node.context
     core.config = replace(core.config, guests_an_hour=1)
     assert (await guest.post("/goal", fields)).status == 303
-    assert "Come back later" in parse_page(await guest.post("/goal", fields), 429).text
+    assert "Try again later" in parse_page(await guest.post("/goal", fields), 429).text
     core.config = replace(core.config, guests_an_hour=0)
-    assert "takes no requests of guests" in (await guest.page("/goal")).text
+    assert "does not accept guest requests" in (await guest.page("/goal")).text
     assert (await guest.post("/goal", fields)).status == 404
 
 
@@ -301,13 +310,14 @@ async def test_conflicting_edit_is_shown_and_resolved(room_coop: RoomEnvironment
     (other,) = task["beside"]
     async with serve_member(room_coop.net, "bakery") as node:
         member = await log_in_admin(node)
-        assert f"{other['who']} wrote something else" in parse_page(await member.get(f"{ROOMS}/{room}")).text
+        assert f"{other['who']} made a conflicting edit" in parse_page(await member.get(f"{ROOMS}/{room}")).text
         fields = {"key": task["key"], "field": "title", "whose": other["who"]}
         await submit_action(member, room, "settle", **fields)
         (resolved,) = (await room_detail(node, room))["tasks"]
         assert (resolved["title"], resolved["beside"]) == (other["value"], [])
         assert (
-            "settled already" in parse_page(await member.post_form(f"{ROOMS}/{room}", act="settle", **fields), 400).text
+            "already been resolved"
+            in parse_page(await member.post_form(f"{ROOMS}/{room}", act="settle", **fields), 400).text
         )
 
 
@@ -342,11 +352,11 @@ async def test_editing_one_field_keeps_concurrent_changes(room: str, bakery: Adm
 async def test_expiring_item_can_be_renewed(room: str, bakery: AdminSession) -> None:
     await submit_action(bakery, room, "close", result="reached", why="it is")
     await submit_action(bakery, room, "renewal", title="Care of the panels", ends="2027-01-20", days="30")
-    assert "runs out on" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    assert "Say what becomes of it" in parse_page(await bakery.get(ROOMS)).text
+    assert "expires on" in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "Decide on renewal" in parse_page(await bakery.get(ROOMS)).text
     key = (await room_detail(bakery.node, room))["renewals"][0]["key"]
     await submit_action(bakery, room, "renew", key=key, answer="renew", until="2031-01-20")
-    assert "runs out on" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "expires on" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     await submit_action(bakery, room, "renew", key=key, answer="next")
     assert (await room_detail(bakery.node, room))["title"] == "Care of the panels"
 
@@ -356,10 +366,10 @@ async def test_buyer_previews_and_writes_a_testimonial(
 ) -> None:
     room_coop.perform("solar", room, "agree")
     await submit_action(bakery, room, "reading", value="2500")
-    assert "What everybody may read" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
+    assert "Testimonials" not in parse_page(await bakery.get(f"{ROOMS}/{room}")).text
     await submit_action(bakery, room, "close", result="reached", why="it is")
     before = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    for expected in ("So it would stand on the page of solar", "5,200 → 2,500"):
+    for expected in ("This is how it will look on the profile of solar", "5,200 → 2,500"):
         assert expected in before
     solar = f"{(await member_ids(bakery.node))['solar']}00"
     assert (
@@ -378,10 +388,10 @@ async def test_seller_publishes_a_received_testimonial(room_coop: RoomEnvironmen
     async with serve_member(room_coop.net, "solar") as node:
         member = await log_in_admin(node)
         text = parse_page(await member.get(f"{ROOMS}/{room}")).text
-        assert "The buyer says of you" in text
+        assert "The buyer's testimonial about you" in text
         (testimonial,) = (await node.perform(testimonial_operations.list_testimonials))["references"]
         await submit_action(member, room, "publish", key=testimonial["key"])
-        assert "Everybody can read it on" in parse_page(await member.get(f"{ROOMS}/{room}")).text
+        assert "Published on" in parse_page(await member.get(f"{ROOMS}/{room}")).text
         assert "They came when it snowed." in (await GuestBrowser(node).page(f"/members/{testimonial['member']}")).text
 
 
@@ -391,14 +401,14 @@ async def test_orders_can_be_linked_to_tasks(room_coop: RoomEnvironment, room: s
     await submit_action(bakery, room, "task", title="Mount them", needs="25 panels")
     await submit_action(bakery, room, "task", title="Clean them", needs="1 brush")
     page = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    assert "Buy what the plan needs" in page
-    assert "Which of your orders?" in page
-    assert "Say which order" in parse_page(await bakery.post_form(f"{ROOMS}/{room}", act="order"), 400).text
+    assert "Find products for this plan" in page
+    assert "Select orders" in page
+    assert "Enter an order number" in parse_page(await bakery.post_form(f"{ROOMS}/{room}", act="order"), 400).text
     task = (await room_detail(bakery.node, room))["tasks"][0]["key"]
     await submit_action(bakery, room, "order", order=f"{order}\n{other}", task=task)
     assert [entry["task"] for entry in (await room_detail(bakery.node, room))["orders"]] == [task] * 2
     text = parse_page(await bakery.get(f"{ROOMS}/{room}")).text
-    assert "Which of your orders?" not in text
+    assert "Select orders" not in text
     assert "Ordered:" in text
 
 
@@ -421,15 +431,15 @@ async def test_room_export_and_calendar_feed(room: str, bakery: AdminSession) ->
 @pytest.mark.parametrize(
     ("fields", "expected"),
     [
-        ({"act": "vouch", "key": ""}, "Nobody called"),
-        ({"act": "vouch", "key": "{solar}", "hours": "-1"}, "Write how many hours"),
+        ({"act": "vouch", "key": ""}, "No participant is named"),
+        ({"act": "vouch", "key": "{solar}", "hours": "-1"}, "Enter the number of hours"),
         ({"act": "vouch", "key": "{solar}", "hours": "9" * 20}, "has too many digits"),
         ({"act": "vouch", "key": "{solar}", "hours": "1e400"}, "is not a number"),
-        ({"act": "vouch", "key": "{solar}", "text": "x" * 9_000}, "cannot be signed"),
-        ({"act": "vouch", "key": "{me}"}, "Nobody called"),
-        ({"act": "publish", "key": ""}, "No buyer has given you"),
-        ({"act": "publish", "key": "zz\x00"}, "No buyer has given you"),
-        ({"act": ""}, "Nobody can"),
+        ({"act": "vouch", "key": "{solar}", "text": "x" * 9_000}, "could not be saved"),
+        ({"act": "vouch", "key": "{me}"}, "No participant is named"),
+        ({"act": "publish", "key": ""}, "Testimonial not found"),
+        ({"act": "publish", "key": "zz\x00"}, "Testimonial not found"),
+        ({"act": ""}, "Unknown room action"),
     ],
 )
 async def test_invalid_action_shows_an_error(
@@ -445,7 +455,7 @@ async def test_invalid_action_shows_an_error(
 
 async def test_only_guest_links_are_shown(room: str, bakery: AdminSession) -> None:
     for seat in ("0", "1", "255", "256", "-1", "%C2%B2", "x", "1" * 9_000):
-        assert "The private link for" not in parse_page(await bakery.get(f"{ROOMS}/{room}?link={seat}")).text
+        assert "Private link for" not in parse_page(await bakery.get(f"{ROOMS}/{room}?link={seat}")).text
 
 
 @pytest.mark.parametrize(

@@ -58,25 +58,28 @@ async def test_member_joins_a_group_buy(node: RunningNode, member: AdminSession)
     text = parse_page(await member.get(PATH)).text
     for expected in (
         "Bottle",
-        "€5.00 each at most",
-        "12 more pieces are needed",
+        "up to €5.00 each",
+        "12 more units are needed",
         "by Corner Shop",
         "Cold pressed.",
     ):
         assert expected in text
     (group_buy,) = (await node.perform(group_buy_operations.list_group_buys))["pools"]
     assert (
-        "whole numbers"
+        "a whole number"
         in parse_page(await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="six"), 400).text
     )
     assert (
-        "at least one piece"
+        "must be at least 1"
         in parse_page(await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="0"), 400).text
     )
     assert (await member.post_form(f"{PATH}/join", pool=group_buy["pool"], pieces="6")).status == 303
-    assert "Your share: 6 pieces" in parse_page(await member.get(f"{PATH}?done=joined")).text
-    assert "stays in it" in parse_page(await member.post_form(f"{PATH}/leave", pool=group_buy["pool"]), 400).text
-    assert "Only the organiser" in parse_page(await member.post_form(f"{PATH}/close", pool=group_buy["pool"]), 400).text
+    assert "Your share: 6 units" in parse_page(await member.get(f"{PATH}?done=joined")).text
+    assert (
+        "cannot leave this group buy"
+        in parse_page(await member.post_form(f"{PATH}/leave", pool=group_buy["pool"]), 400).text
+    )
+    assert "Only the organizer" in parse_page(await member.post_form(f"{PATH}/close", pool=group_buy["pool"]), 400).text
     assert (await node.perform(order_operations.list_orders, side="buyer"))["total"] == 1
 
 
@@ -87,8 +90,8 @@ async def test_organizer_sees_participants(tmp_path: Path) -> None:
     bert = group.net.members.pop("bert")
     async with running_node(MemberNode(bert.context, bert.lock)) as node:
         organizer = await log_in_admin(node)
-        assert "See who is in it" in parse_page(await organizer.get(PATH)).text
-        assert "cora : 6 pieces · joined" in parse_page(await organizer.get(f"{PATH}?pool={group_buy}")).text
+        assert "View participants" in parse_page(await organizer.get(PATH)).text
+        assert "cora : 6 units · joined" in parse_page(await organizer.get(f"{PATH}?pool={group_buy}")).text
     bert.lock.release()
     group.net.close()
 
@@ -102,13 +105,13 @@ async def test_member_organizes_and_cancels_a_group_buy(
     assert "oil" in page.attribute_values("input", "value")
     fields = {"member": mill, "sku": "oil", "title": "Small bottle", "pieces": "24", "may_leave": "1"}
     invalid = parse_page(await member.post_form(PATH, **fields | {"sku": "water"}), 400)
-    assert "no article 'water'" in invalid.text
-    assert "Small bottle" in invalid.attribute_values("input", "value"), "what was typed is still there"
+    assert "no product 'water'" in invalid.text
+    assert "Small bottle" in invalid.attribute_values("input", "value"), "the input is preserved"
     assert (await member.post_form(PATH, **fields)).status == 303
     (mine,) = [
         entry for entry in (await node.perform(group_buy_operations.list_group_buys))["pools"] if entry["is_mine"]
     ]
     assert (mine["most_each"]["minor"], mine["may_leave"]) == (250, True)
-    assert "See who is in it" not in parse_page(await member.get(PATH)).text, "nobody is"
+    assert "View participants" not in parse_page(await member.get(PATH)).text, "there are no participants"
     assert (await member.post_form(f"{PATH}/close", pool=mine["pool"], off="1")).status == 303
-    assert "The organiser has called it off." in parse_page(await member.get(PATH)).text
+    assert "Cancelled by the organizer." in parse_page(await member.get(PATH)).text

@@ -82,7 +82,7 @@ async def test_invoice_is_available_as_page_and_ubl(member: AdminSession) -> Non
     await apply_order_action(member.node, order, "bill")
     number = await latest_document_number(member.node, order, "invoice")
     page = parse_page(await member.get(f"/own/orders/{order}/invoice/{number}"))
-    for expected in ("Mill GmbH", "Clara <b>Muster</b>", IBAN, "€132.83", "instead of €2.50", "Please pay by"):
+    for expected in ("Mill GmbH", "Clara <b>Muster</b>", IBAN, "€132.83", "regular price €2.50", "Payment due by"):
         assert expected in page.text
     assert ("svg", {"viewbox": "0 0 135 135", "class": "segno"}) in page.tags
     file = await member.get(f"/own/orders/{order}/invoice/{number}?format=ubl")
@@ -96,15 +96,12 @@ async def test_reverse_charge_invoice_states_the_exemption(
     await save_invoice_settings(member, country="de", vat_id="DE136695976", abroad="goods")
     monkeypatch.setitem(CUSTOMER, "vat_id", "ATU 12345678")
     order = await create_order(member.node)
-    assert (
-        "First check that the VAT id ATU12345678 is its own"
-        in parse_page(await member.get(f"/own/orders/{order}")).text
-    )
+    assert "check that VAT ID ATU12345678 belongs to it" in parse_page(await member.get(f"/own/orders/{order}")).text
     await apply_order_action(member.node, order, "accept")
     await apply_order_action(member.node, order, "bill")
     document_path = f"/own/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
     text = parse_page(await member.get(document_path)).text
-    for expected in ("Intra-Community supply", "Your VAT id: ATU12345678", "€112.93"):
+    for expected in ("VAT-exempt intra-Community supply", "Your VAT ID: ATU12345678", "€112.93"):
         assert expected in text
     assert en16931_rules.find_violations((await member.get(f"{document_path}?format=ubl")).text) == []
 
@@ -113,14 +110,16 @@ async def test_order_on_statement_has_no_payment_details(member: AdminSession, m
     await save_invoice_settings(member, country="de", vat_id="DE136695976")
     monkeypatch.setattr(OrderState, "is_centrally_billed", True)
     order = await create_order(member.node)
-    assert "on the co-op's bill of the month in which" in parse_page(await member.get(f"/own/orders/{order}")).text
+    assert (
+        "on the co-op statement for the month of delivery" in parse_page(await member.get(f"/own/orders/{order}")).text
+    )
     await apply_order_action(member.node, order, "parcel")
     await apply_order_action(member.node, order, "complete")
-    assert "This stands on the co-op's bill of 20" in parse_page(await member.get(f"/own/orders/{order}")).text
+    assert "This order is on the co-op statement for 20" in parse_page(await member.get(f"/own/orders/{order}")).text
     await apply_order_action(member.node, order, "bill")
     document_path = f"/own/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
     text = parse_page(await member.get(document_path)).text
-    assert ("nobody pays it by itself" in text, IBAN in text, "Please pay" in text) == (True, False, False)
+    assert ("No separate payment is needed" in text, IBAN in text, "Payment due" in text) == (True, False, False)
     assert en16931_rules.find_violations((await member.get(f"{document_path}?format=ubl")).text) == []
 
 
@@ -145,7 +144,7 @@ async def test_each_document_type_has_a_page(member: AdminSession) -> None:
         ("order", "Flour"),
         ("confirmation", "Order confirmation 20"),
         ("parcel/1", "Packing slip 1"),
-        (f"invoice/{invoice}", "For your banking app"),
+        (f"invoice/{invoice}", "Scan with your banking app"),
         (f"credit/{credit}", f"Invoice {invoice}"),
     ):
         page = parse_page(await member.get(f"/own/orders/{order}/{path}"))
@@ -180,7 +179,7 @@ async def test_guest_accesses_documents_with_order_token(member: AdminSession) -
     document_path = f"/order/{ORDER_TOKEN}/{order}/invoice/{number}"
     assert ("a", {"href": document_path}) in parse_page(await member.node.get(f"/order/{ORDER_TOKEN}")).tags
     response = await member.node.get(document_path)
-    assert "Please pay by" in parse_page(response).text
+    assert "Payment due by" in parse_page(response).text
     assert (response.headers["Cache-Control"], response.headers["X-Robots-Tag"]) == ("no-store", "noindex")
     assert en16931_rules.find_violations((await member.node.get(f"{document_path}?format=ubl")).text) == []
     for invalid_path in (
@@ -193,14 +192,14 @@ async def test_guest_accesses_documents_with_order_token(member: AdminSession) -
 async def test_invalid_invoice_settings_show_errors(member: AdminSession) -> None:
     response = await save_invoice_settings(member, iban="DE00 1234", city="Berlin")
     page = parse_page(response, 400)
-    assert "'DE00 1234' is no IBAN" in page.text
+    assert "'DE00 1234' is not a valid IBAN" in page.text
     assert any(tag == "input" and attributes.get("value") == "Berlin" for tag, attributes in page.tags)
-    assert "as whole numbers" in parse_page(await save_invoice_settings(member, days="soon"), 400).text
+    assert "as a whole number" in parse_page(await save_invoice_settings(member, days="soon"), 400).text
 
 
 async def test_settings_page_lists_missing_fields(member: AdminSession) -> None:
     assert (
-        "Most countries want this too: Address, Town, Country, Tax number"
+        "Most countries also require: Address, City, Country, Tax number"
         in parse_page(await member.get("/own/papers")).text
     )
     await save_invoice_settings(member, address="Mill 1", city="Berlin", country="DE", tax_number="12/34")

@@ -64,26 +64,26 @@ async def order_status(anna: AdminSession, order: str) -> str:
 
 async def test_orders_needing_attention_are_highlighted(anna: AdminSession, orders: list[str]) -> None:
     page = parse_page(await anna.get(ORDERS))
-    assert "Accept it →" in page.text
-    assert "Pack and send →" in page.text
-    assert "My shop 2 orders wait for you" in page.text
-    assert "2 orders wait for you" in parse_page(await anna.get("/own")).text
-    assert "wait for you" not in parse_page(await anna.node.get("/")).text, "nobody else reads that"
+    assert "Accept order →" in page.text
+    assert "Ship order →" in page.text
+    assert "My shop 2 orders need attention" in page.text
+    assert "2 orders need attention" in parse_page(await anna.get("/own")).text
+    assert "need attention" not in parse_page(await anna.node.get("/")).text, "hidden from guests"
     results = parse_page(await anna.get(f"{ORDERS}?q=muster&show=waiting"))
     assert [href for href in results.attribute_values("a", "href") if orders[0] in href]
-    assert "There is no such order" in parse_page(await anna.get(f"{ORDERS}?q=nobody")).text
-    assert "You have not bought anything yet" in parse_page(await anna.get(f"{ORDERS}?side=buyer")).text
+    assert "No matching orders" in parse_page(await anna.get(f"{ORDERS}?q=nobody")).text
+    assert "No purchases yet" in parse_page(await anna.get(f"{ORDERS}?side=buyer")).text
 
 
 async def test_seller_processes_an_order_to_completion(anna: AdminSession, orders: list[str]) -> None:
     order, _ = orders
     page = parse_page(await anna.get(f"{ORDERS}/{order}"))
-    assert "Can you deliver this?" in page.text
+    assert "Review order" in page.text
     assert "Clara Muster Mill Lane 3" in page.text
     await submit_action(anna, order, "accept", packs0="2", packs1="2")
     page = parse_page(await anna.get(f"{ORDERS}/{order}?done=stepped"))
-    assert "Done. The other side hears of it." in page.text
-    assert "Accepted as 2027-00002: 2 × Flour 1 kg, 2 × Salt" in page.text
+    assert "Done. The other party has been notified." in page.text
+    assert "Accepted as order 2027-00002: 2 × Flour 1 kg, 2 × Salt" in page.text
     await submit_action(anna, order, "parcel", packs0="2", packs1="0", state="sent", carrier="Post")
     slip = next(
         href
@@ -98,11 +98,11 @@ async def test_seller_processes_an_order_to_completion(anna: AdminSession, order
     await submit_action(anna, order, "complete")
     page = parse_page(await anna.get(f"{ORDERS}/{order}"))
     for text in (
-        "Parcel 1 was delivered",
-        "Called off: 2 × Salt",
+        "Shipment 1 was delivered",
+        "Cancelled: 2 × Salt",
         "It is sold out.",
         "Thank you!",
-        "5.00 EUR have come",
+        "Payment of 5.00 EUR received",
     ):
         assert text in page.text
     assert await order_status(anna, order) == "completed"
@@ -116,12 +116,12 @@ async def test_invalid_form_shows_error_and_keeps_input(anna: AdminSession, orde
         response = await anna.post_form(f"{ORDERS}/{orders[0]}", step=step, side="seller", **fields)
         return parse_page(response, 400).text
 
-    assert "The order has moved on" in await error_page("complete", text="Still here")
+    assert "This order has changed" in await error_page("complete", text="Still here")
     assert "Still here" in await error_page("complete", text="Still here")
-    assert "There is not so much of this left" in await error_page("accept", packs0="9")
-    assert "Choose at least one pack" in await error_page("accept", packs0="0")
+    assert "That is more than remains in this order" in await error_page("accept", packs0="9")
+    assert "Select at least one item" in await error_page("accept", packs0="0")
     assert "as a whole number" in await error_page("accept", packs0="some")
-    assert "is nothing to say in an order" in await error_page("dance")
+    assert "Unknown order action" in await error_page("dance")
     assert await order_status(anna, orders[0]) == "ordered"
     foreign = await anna.node.request("POST", f"{ORDERS}/{orders[0]}", data={"step": "accept"})
     assert foreign.status == 401
@@ -134,8 +134,7 @@ async def test_duplicate_submission_is_applied_once(anna: AdminSession, orders: 
     paid = {"step": "paid", "amount": "10,00", "currency": "EUR", "stands": str(detail["stands"])}
     assert (await anna.post_form(f"{ORDERS}/{orders[1]}", **paid)).status == 303
     assert (
-        "has changed since you looked at it"
-        in parse_page(await anna.post_form(f"{ORDERS}/{orders[1]}", **paid), 400).text
+        "has changed since you viewed it" in parse_page(await anna.post_form(f"{ORDERS}/{orders[1]}", **paid), 400).text
     )
     del paid["stands"]  # the version field is what rejects the duplicate
     assert (await anna.post_form(f"{ORDERS}/{orders[1]}", **paid)).status == 303
@@ -155,7 +154,7 @@ async def test_pick_list_aggregates_open_orders(anna: AdminSession, orders: list
     assert "7 Flour 1 kg flour 4 × 2027-00001 Clara Muster · 3 × 2027-00002 Clara Muster" in page.text
     for order in orders:
         await submit_action(anna, order, "parcel")
-    assert "There is nothing to pick" in parse_page(await anna.get(f"{ORDERS}/pick")).text
+    assert "No items to pick" in parse_page(await anna.get(f"{ORDERS}/pick")).text
 
 
 async def test_orders_export_as_csv(anna: AdminSession, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -175,7 +174,10 @@ async def test_saved_reply_prefills_the_message(anna: AdminSession, orders: list
     assert "Hello {name}" in parse_page(await anna.get(f"{ORDERS}/replies")).text
     page = await anna.get(f"{ORDERS}/{orders[1]}?reply=ready")
     assert "Hello Clara Muster, 2027-00001 comes to 10.00 EUR.</textarea>" in page.text
-    assert "short name" in parse_page(await anna.post_form(f"{ORDERS}/replies", name="", text="Hello"), 400).text
+    assert (
+        "Enter a name of at most"
+        in parse_page(await anna.post_form(f"{ORDERS}/replies", name="", text="Hello"), 400).text
+    )
     assert (await anna.post_form(f"{ORDERS}/replies/remove", name="ready")).status == 303
     assert "Hello" not in parse_page(await anna.get(f"{ORDERS}/replies")).text
 
@@ -192,5 +194,5 @@ async def test_seller_sees_who_picks_up_the_order(market: OrderEnvironment) -> N
     market.send_event("anna", order, "accept")
     async with serve_member(market.net) as node:
         page = parse_page(await (await log_in_admin(node)).get(f"{ORDERS}/{order}"))
-    assert "bert comes for these goods and brings them to the buyer." in page.text
-    assert "Ready to be fetched Sent all the same" in page.text
+    assert "bert will pick up this order and deliver it to the customer." in page.text
+    assert "Ready for pickup Mark as shipped instead" in page.text

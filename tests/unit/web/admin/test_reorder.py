@@ -46,7 +46,10 @@ async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
 
 async def test_barcode_prefills_from_other_listings(member: AdminSession) -> None:
     page = parse_page(await member.get(f"/own/stock/article?gtin={GTIN}"))
-    assert "Ben's Paper and 1 more sell it too" in page.text or "Cleo's Pens and 1 more sell it too" in page.text
+    assert (
+        "Ben's Paper and 1 more also sell this product" in page.text
+        or "Cleo's Pens and 1 more also sell this product" in page.text
+    )
     for expected in ("Marker yellow", "Stabilo", "Office &gt; Pens", "https://pens.example/marker.jpg"):
         assert f'value="{expected}"' in (await member.get(f"/own/stock/article?gtin={GTIN}")).text
     fields = {"is_new": "1", "title": "Marker, yellow", "gtin": GTIN, "sku": "PEN", "price": "1.80", "quantity": "3"}
@@ -58,31 +61,34 @@ async def test_barcode_prefills_from_other_listings(member: AdminSession) -> Non
 
 
 async def test_unknown_or_invalid_barcode_is_reported(member: AdminSession) -> None:
-    assert "Nobody sells it yet" in parse_page(await member.get("/own/stock/article?gtin=96385074")).text
+    assert (
+        "No other member sells this product yet"
+        in parse_page(await member.get("/own/stock/article?gtin=96385074")).text
+    )
     invalid = await member.get("/own/stock/article?gtin=4006381333932")
     assert invalid.status == 400
-    assert "is no barcode" in invalid.text
+    assert "is not a valid barcode" in invalid.text
 
 
 async def test_low_stock_is_listed_with_a_supplier(member: AdminSession) -> None:
-    assert "tells you when it is time to buy" in parse_page(await member.get("/own/reorder")).text
+    assert "Set a reorder point for a product" in parse_page(await member.get("/own/reorder")).text
     own_listing = {"title": "Marker yellow", "gtin": GTIN, "price_minor": 100, "currency": "EUR"}
     await member.node.perform(inventory_operations.add_listing, sku="PEN", listing=own_listing, quantity_milli=3_000)
     assert (await member.post_form("/own/reorder", sku="PEN", point="2", lot="10")).status == 303
-    assert "Nothing runs low." in parse_page(await member.get("/own/reorder")).text
+    assert "No products are low on stock." in parse_page(await member.get("/own/reorder")).text
     await member.node.perform(inventory_operations.set_stock, sku="PEN", quantity_milli=2_000)
     text = parse_page(await member.get("/own/reorder?sku=PEN")).text
-    assert "1 article runs low" in text
+    assert "1 product is low on stock" in text
     assert f"10 x {GTIN}" in text
-    assert "Cleo's Pens" in text, "the cheapest of the others, and not the own shop"
+    assert "Cleo's Pens" in text, "the cheapest supplier other than the member itself"
     assert "15.00" in text
     assert (await member.post_form("/own/reorder/remove", sku="PEN")).status == 303
-    assert "What you watch" not in parse_page(await member.get("/own/reorder")).text
+    assert "Low stock alerts" not in parse_page(await member.get("/own/reorder")).text
 
 
 async def test_invalid_reorder_form_shows_error(member: AdminSession) -> None:
     for fields, expected in (
-        ({"sku": "NONE", "point": "2"}, "There is no article"),
+        ({"sku": "NONE", "point": "2"}, "is not in your inventory"),
         ({"sku": "NONE", "point": "few"}, "as a number"),
         ({"sku": "NONE", "point": "2", "lot": "many"}, "as a whole number"),
     ):

@@ -34,10 +34,10 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
     assert (await member.post_form("/own/wanted", what="less energy", **form)).status == 303
     assert (await member.post_form("/own/wanted", what="less energy", days="x")).status == 400
     public_text = parse_page(await bakery.get("/wanted")).text
-    for text in ("Halve the bill", "up to €12,000.00", "Help that is asked for", "Help that is offered"):
+    for text in ("Halve the bill", "up to €12,000.00", "Help wanted", "Help offered"):
         assert text in public_text
-    assert "Send the answer" not in public_text, "guests ask a member"
-    assert "Nobody has answered yet" in parse_page(await member.get("/own/wanted")).text
+    assert "Send response" not in public_text, "guests cannot respond"
+    assert "No responses yet" in parse_page(await member.get("/own/wanted")).text
 
     core = bakery.node.context
     expert = next(response for response in core.require_membership().roster.current if response != core.member_id)
@@ -45,20 +45,20 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
     thread_id = rfq_response.derive_response_thread_id(core.member_id, expert, key)
     member_id = RfqResponseRow(thread_id, core.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
     await bakery.node.write(lambda tables: tables.rfq_responses.save(member_id))
-    assert "1 answer to what you look for" in parse_page(await member.get("/own")).text
+    assert "1 response to your requests" in parse_page(await member.get("/own")).text
     page = parse_page(await member.get("/own/wanted")).text
     assert "Let us see" in page
-    assert "Go on together" in page
+    assert "Accept response" in page
     room = (await member.post_form("/own/wanted/meet", answers=thread_id.hex())).headers["Location"]
     assert room.startswith("/own/rooms/")
-    assert "To the goal room" in parse_page(await member.get("/own/wanted")).text
+    assert "Open goal room" in parse_page(await member.get("/own/wanted")).text
 
 
 async def test_member_responds_and_requests_help(bakery: RunningNode) -> None:
     member = await log_in_admin(bakery)
     page = parse_page(await member.get("/wanted"))
-    assert "Send the answer" in page.text
-    assert "Ask for this help" in page.text
+    assert "Send response" in page.text
+    assert "Request this help" in page.text
     fields = {str(single["name"]): str(single["value"]) for tag, single in page.tags if single.get("type") == "hidden"}
     form = {"member": "Mill", "wish": "somebody", "kind": "help", "text": "On Monday"}
     assert (await member.post_form("/own/wanted/answer", **form)).headers["Location"] == "/wanted?done=answered"

@@ -47,7 +47,7 @@ async def test_treasury_requires_login_and_treasurer_to_write(node: RunningNode,
     for path in ("/own/purse", "/own/purse/export", "/own/purse/bill"):
         assert (await node.get(path)).status == 303
         assert (await member.get(path)).status == 200
-    assert "Write into the book" not in (await member.get("/own/purse")).text
+    assert "Add journal entry" not in (await member.get("/own/purse")).text
     rejected = await member.post_form("/own/purse", what="contribution", amount="5")
     assert (rejected.status, "Only the treasurer" in rejected.text) == (400, True)
 
@@ -57,10 +57,10 @@ async def test_treasurer_records_and_exports_entries(member: AdminSession, treas
     assert (await member.post_form("/own/purse", **fields)).status == 303
     assert (await member.post_form("/own/purse/cost", amount="6.50")).status == 303
     page = parse_page(await member.get("/own/purse"))
-    for text in ("€250.00 in the purse", "Mill <b>Street</b>", "1 of 1 members says that its node costs €6.50"):
+    for text in ("€250.00 balance", "Mill <b>Street</b>", "1 of 1 members reports hosting costs of €6.50"):
         assert text in page.text
     invalid = await member.post_form("/own/purse", what="fee", amount="5", text="<i>kept</i>")
-    assert (invalid.status, "Say which member" in invalid.text, "&lt;i&gt;kept" in invalid.text) == (400, True, True)
+    assert (invalid.status, "Select a member" in invalid.text, "&lt;i&gt;kept" in invalid.text) == (400, True, True)
     export = await member.get("/own/purse/export?form=csv")
     assert "contribution,Mill <b>Street</b>,250.00,EUR,for the hall" in export.text
     assert "attachment" in export.headers["Content-Disposition"]
@@ -76,7 +76,7 @@ async def test_sponsor_is_shown_only_if_policy_allows(
     assert "Mill Street" not in (await member.node.get("/members")).text
     monkeypatch.setattr(parameters, "get_choice_parameter", lambda *_: "yes")
     page = await member.node.get("/votes")
-    assert "Sponsor Mill Street has given to this co-op." in parse_page(page).text
+    assert "Sponsor Mill Street supports this co-op." in parse_page(page).text
     assert 'rel="sponsored nofollow noopener noreferrer external"' in page.text
 
 
@@ -103,9 +103,9 @@ async def test_treasurer_views_and_settles_a_statement(
         treasury_statements, "load_statements", lambda *_: StatementRun(statements, (line,), (rest,), {"EUR": 200})
     )
     page = parse_page(await member.get("/own/purse/bill?period=2026-12"))
-    for text in ("bill of 2026-12", "To get from the co-op: €93.00", "€95.00", "−€95.00", "€7.00 go on the bill"):
+    for text in ("Statement for 2026-12", "The co-op owes you: €93.00", "€95.00", "−€95.00", "€7.00 in billable sales"):
         assert text in page.text
-    assert "To pay to the co-op: €95.00" in parse_page(await member.get(f"/own/purse/bill?member={other.hex()}")).text
+    assert "You owe the co-op: €95.00" in parse_page(await member.get(f"/own/purse/bill?member={other.hex()}")).text
     export = await member.get("/own/purse/bill?period=2026-12&format=csv")
     assert "anna,EUR,100.00,5.00,0.00,0.00,2.00,93.00,93.00" in export.text
     fields = {"member": me.hex(), "period": "2026-12", "currency": "EUR"}
@@ -113,12 +113,12 @@ async def test_treasurer_views_and_settles_a_statement(
     assert (changed.status, "has changed since" in changed.text) == (400, True)
     assert (await member.post_form("/own/purse/bill", **fields, seen="93.00 EUR")).status == 303
     journal = parse_page(await member.get("/own/purse")).text
-    assert "A member's bill, paid out 2026-12" in journal
-    assert "€95.00 was paid out for goods whose buyers have not paid" in journal
+    assert "Statement payout 2026-12" in journal
+    assert "€95.00 was paid to sellers for orders that buyers have not paid" in journal
 
 
 async def test_empty_statement_is_explained(member: AdminSession) -> None:
     page = parse_page(await member.get("/own/purse/bill")).text
-    assert "Nothing stands on this bill." in page
-    assert "The members have not voted to pay each other through one bill." in page
-    assert "more can come" in parse_page(await member.get("/own/purse/bill?period=2999")).text
+    assert "This statement has no entries." in page
+    assert "Central billing is turned off." in page
+    assert "the amounts may change" in parse_page(await member.get("/own/purse/bill?period=2999")).text

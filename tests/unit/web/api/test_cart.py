@@ -69,7 +69,7 @@ async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     assert result["page"] == f"{shop.url}/order/{ORDER_TOKEN}"
     (order,) = result["orders"]
     assert (order["status"], order["total"]["minor"], order["number"]) == ("accepted", 320, order["number"])
-    assert await post_json(shop, "baskets", body) == result, "the same basket again"
+    assert await post_json(shop, "baskets", body) == result, "checkout is idempotent"
     assert (await shop.perform(order_operations.list_orders))["total"] == 1
     updated = await post_json(
         shop, f"orders/{ORDER_TOKEN}", {"order": order["thread"], "step": "cancel", "said": {"why": "Too much"}}
@@ -114,7 +114,7 @@ async def test_shipping_requires_an_address(shop: RunningNode) -> None:
     assert quoted_order["status"] == "quoted"
     data = {"quote": quoted_order["quote"]["id"], "delivery": 0, "total_minor": 260}
     body = {"order": quoted_order["thread"], "step": "order", "said": data}
-    assert "no address" in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
+    assert "no shipping address" in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
 
 
 async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
@@ -124,11 +124,11 @@ async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
     valid = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
     for step, data, expected in (
         ("order", valid | {"delivery": "0"}, "whole number"),
-        ("order", valid | {"delivery": 7}, "no quote with this way"),
+        ("order", valid | {"delivery": 7}, "not part of the quote"),
         ("order", valid | {"total_minor": 3.2}, "whole number"),
-        ("order", valid | {"thread": "x"}, "no field 'thread'"),
-        ("cancel", {"step": "say", "text": "Hello"}, "no field 'step'"),
-        ("say", {"text": "Hello", "more": 1.5}, "no field 'more'"),
+        ("order", valid | {"thread": "x"}, "unknown field 'thread'"),
+        ("cancel", {"step": "say", "text": "Hello"}, "unknown field 'step'"),
+        ("say", {"text": "Hello", "more": 1.5}, "unknown field 'more'"),
     ):
         body = {"order": order["thread"], "step": step, "said": data}
         assert expected in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
@@ -161,7 +161,7 @@ async def test_cors_allows_estimates_but_not_checkout(shop: RunningNode) -> None
     members = await member_ids(shop)
     text = str(checkout_body(members[MILL], "w1", 1)).replace("'", '"')
     plain = await shop.request("POST", "/api/v1/baskets", data=text, headers={"Content-Type": "text/plain"})
-    assert plain.status == 415, "which a page could send unasked"
+    assert plain.status == 415, "a page could send this without a preflight"
 
 
 async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
@@ -175,4 +175,6 @@ async def test_member_orders_are_hidden_from_the_api(shop: RunningNode) -> None:
     assert (await shop.get(f"/api/v1/orders/{ORDER_TOKEN}")).status == 404
     token = await shop.node.write(sessions.create_session, shop.node.context.env, "test")
     cookie = {"Cookie": f"{sessions.get_session_cookie_name(shop.node.context.member_id)}={token}"}
-    assert (await shop.get(f"/order/{ORDER_TOKEN}", headers=cookie)).status == 200, "but on the pages, to the member"
+    assert (await shop.get(f"/order/{ORDER_TOKEN}", headers=cookie)).status == 200, (
+        "the member sees it on the order page"
+    )

@@ -314,7 +314,7 @@ async def test_status_lists_blocked_peers_and_changes_etag(solo_node: RunningNod
     assert after.status == 200
     [dropped] = after.json()["dropped"]
     assert (dropped["member"], dropped["why"]) == ("00" * 20, "it sent a head with a forged signature")
-    assert dropped["text"].endswith("is not linked to for another 60 min: it sent a head with a forged signature.")
+    assert dropped["text"].endswith("is blocked for another 60 min: it sent a head with a forged signature.")
 
 
 async def test_routes_respond_without_a_coop(coop: LocalCoop) -> None:

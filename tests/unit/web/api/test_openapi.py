@@ -85,11 +85,11 @@ async def test_document_has_no_dangling_references(net: InMemoryCoop) -> None:
 @pytest.mark.parametrize(
     ("query", "sentence"),
     [
-        ("limit=0", "'limit' must be a whole number from 1 to 100."),
-        ("limit=5.0", "'limit' must be a whole number from 1 to 100."),
-        ("offset=-1&limit=3", "'offset' must be a whole number from 0 to 9900."),
-        ("q=" + "a" * 501, "'q' has at most 500 characters."),
-        ("here=2", "'here' must be a whole number from 0 to 1."),
+        ("limit=0", "'limit' must be an integer from 1 to 100."),
+        ("limit=5.0", "'limit' must be an integer from 1 to 100."),
+        ("offset=-1&limit=3", "'offset' must be an integer from 0 to 9900."),
+        ("q=" + "a" * 501, "'q' must be at most 500 characters long."),
+        ("here=2", "'here' must be an integer from 0 to 1."),
     ],
 )
 def test_invalid_parameter_error_states_the_constraint(query: str, sentence: str) -> None:
@@ -104,9 +104,9 @@ def test_first_duplicate_wins_and_unknown_parameters_are_ignored() -> None:
 
 
 def test_required_parameters_are_validated() -> None:
-    with pytest.raises(InvalidInputError, match="'member' is missing"):
+    with pytest.raises(InvalidInputError, match="'member' is required"):
         routing.parse_query(make_mocked_request("GET", "/"), ListingProofRequest)
-    with pytest.raises(InvalidInputError, match="'member' must look like"):
+    with pytest.raises(InvalidInputError, match="'member' must match"):
         routing.parse_query(make_mocked_request("GET", "/?member=x&sku=y"), ListingProofRequest)
 
 

@@ -138,7 +138,9 @@ async def test_only_the_recipient_can_fetch_messages(coop: LocalCoop, anna: Runn
 
 
 async def test_invalid_message_post_is_rejected(anna: RunningNode) -> None:
-    assert (await post(anna, MESSAGES_PATH, b"\x90", "text/plain"))[0] == 415, "what a web page may send here unasked"
+    assert (await post(anna, MESSAGES_PATH, b"\x90", "text/plain"))[0] == 415, (
+        "a web page could send this type without a preflight"
+    )
     assert (await post(anna, MESSAGES_PATH, b"no mail"))[0] == 400
     assert (await post(anna, MESSAGES_PATH, bytes(MAX_PACKET_BATCH_BYTES + 1)))[0] == 413
     _, receipts = await post(anna, MESSAGES_PATH, envelopes.encode_packet_batch([bytes(100)]))

@@ -130,7 +130,7 @@ async def test_coordinates_are_range_checked(node: RunningNode, near: str, statu
     response = await node.get(f"/api/v1/products?near={near}")
     assert response.status == status
     if status == 400:
-        assert "in degrees north and east: 52.52,13.405" in response.text
+        assert "latitude and longitude: 52.52,13.405" in response.text
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,7 @@ async def test_trip_planning(shop: RunningNode) -> None:
     planned = await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
     first = planned.plans[0]
     assert [plan.mode for plan in planned.plans] == ["cheapest", "best", "shortest", "fewest_stops", "delivered"]
-    assert (first.goods and first.goods.minor, len(first.stops)) == (340 + 1_098, 2), "this flour lies on the way"
+    assert (first.goods and first.goods.minor, len(first.stops)) == (340 + 1_098, 2), "this flour is on the route"
     assert first.leave == "2027-03-12T09:00"
     assert [(missing.line, missing.why) for missing in first.missing] == [("printer toner", "nobody")]
 
@@ -71,7 +71,7 @@ async def test_too_many_optimality_checks_are_refused(shop: RunningNode, monkeyp
     """The previous test is the control: below the limit the request succeeds."""
     monkeypatch.setattr(shopping, "MAX_CONCURRENT_SOLVERS", 0)
     request = TripPlanRequest(text="2 kg wheat flour", leave="2027-03-12T09:00", prove_s=1)
-    with pytest.raises(NodeError, match="Too many plans are being proven"):
+    with pytest.raises(NodeError, match="Too many routes are being optimized"):
         await asyncio.to_thread(ApiClient(shop.url).plan_trip, request)
 
 
@@ -79,7 +79,7 @@ async def test_too_many_optimality_checks_are_refused(shop: RunningNode, monkeyp
 async def test_invalid_body_returns_400(shop: RunningNode, body: bytes) -> None:
     response = await shop.request("POST", "/api/v1/lists/match", data=body, headers=JSON)
     assert response.status == 400
-    assert "cannot be read" in response.json()["detail"]
+    assert "Invalid request body" in response.json()["detail"]
 
 
 async def test_non_json_content_type_is_rejected(shop: RunningNode) -> None:
@@ -108,5 +108,5 @@ async def test_full_matching_queue_returns_503(
 
 
 async def test_invalid_coordinates_are_rejected(shop: RunningNode) -> None:
-    with pytest.raises(NodeError, match="no place 99,0"):
+    with pytest.raises(NodeError, match="Invalid coordinates: 99,0"):
         await asyncio.to_thread(ApiClient(shop.url).match_shopping_list, ListMatchRequest(text="flour", near="99,0"))

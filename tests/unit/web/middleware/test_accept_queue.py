@@ -85,7 +85,7 @@ async def test_full_queue_responds_with_429(proxy: FakeProxy, monkeypatch: pytes
 @pytest.mark.parametrize(
     ("request_fields", "address"),
     [(b"", "::1"), (BUYER[:-2], "::1"), (b"POST / HTTP/1.1\r\n\r\n" + BUYER, "::1"), (BUYER, "198.51.100.7")],
-    ids=["nothing", "half a head", "a body", "no proxy"],
+    ids=["nothing", "partial headers", "a body", "no proxy"],
 )
 async def test_only_complete_headers_from_a_proxy_count(proxy: FakeProxy, request_fields: bytes, address: str) -> None:
     assert not any(proxy.is_queued(request_fields, address) for _ in range(2 * BURST_CONNECTIONS))

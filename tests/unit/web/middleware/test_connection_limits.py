@@ -193,7 +193,7 @@ def test_persistent_client_is_blocked_temporarily() -> None:
 def test_private_address_is_never_blocked() -> None:
     listener = FakeListener(max_per_client=1)
     listener.connections.per_minute = 60
-    listener.connections.set_blocked_clients = lambda _: pytest.fail("all buyers are turned away")
+    listener.connections.set_blocked_clients = lambda _: pytest.fail("blocking a proxy would block all buyers")
     for address in ("172.17.0.1", "fd00::7"):
         assert [
             listener.connections.admit_connection(address) for _ in range(2 * connection_limits.MAX_REJECTED_ATTEMPTS)
@@ -203,7 +203,7 @@ def test_private_address_is_never_blocked() -> None:
 def test_occasionally_refused_client_is_not_blocked() -> None:
     listener = FakeListener(max_per_client=1)
     listener.connections.per_minute = 60
-    listener.connections.set_blocked_clients = lambda _: pytest.fail("somebody is turned away")
+    listener.connections.set_blocked_clients = lambda _: pytest.fail("a client was blocked")
     for _ in range(3 * connection_limits.MAX_REJECTED_ATTEMPTS):
         listener.clock.now_us += 200_000  # five per second, of which one is allowed
         listener.connections.admit_connection(PUBLIC_IP)
@@ -213,13 +213,13 @@ def test_occasionally_refused_client_is_not_blocked() -> None:
 def test_new_connections_are_rate_limited() -> None:
     listener = FakeListener()
     admit = listener.connections.admit_connection
-    assert all(admit("192.0.2.1") for _ in range(1_000)), "without a bound for questions there is none for connections"
+    assert all(admit("192.0.2.1") for _ in range(1_000)), "no request limit means no connection limit"
     listener.connections.per_minute, listener.connections.proxies = 600, parse_networks(("198.51.100.0/24",))
     assert [admit("192.0.2.1") for _ in range(101)] == [True] * 100 + [False]
-    assert admit("192.0.2.2"), "others are"
-    assert [admit(f"2001:db8::{number:x}") for number in range(101)].count(False) == 1, "a household is one caller"
-    assert all(admit(address) for address in ("127.0.0.1", "198.51.100.7") for _ in range(200)), (
-        "a proxy speaks for many"
+    assert admit("192.0.2.2"), "other clients are unaffected"
+    assert [admit(f"2001:db8::{number:x}") for number in range(101)].count(False) == 1, (
+        "an IPv6 /64 counts as one client"
     )
+    assert all(admit(address) for address in ("127.0.0.1", "198.51.100.7") for _ in range(200)), "proxies are exempt"
     listener.clock.now_us += 100_000
     assert [admit("192.0.2.1") for _ in range(2)] == [True, False]

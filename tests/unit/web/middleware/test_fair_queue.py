@@ -137,7 +137,7 @@ async def test_large_burst_is_paced(monkeypatch: pytest.MonkeyPatch, pace_s: flo
         await asyncio.sleep(0)
     assert len(backend.served) == expected
     few = [middleware(make_request("192.0.2.2"), backend.handle) for _ in range(fair_queue.PACING_THRESHOLD)]
-    assert len(await asyncio.gather(*few)) == fair_queue.PACING_THRESHOLD, "a page with all its pictures does not wait"
+    assert len(await asyncio.gather(*few)) == fair_queue.PACING_THRESHOLD, "a page with all its images is not delayed"
     for task in crowd:
         task.cancel()
 

@@ -113,8 +113,8 @@ def test_cache_evicts_by_size_state_and_age() -> None:
     entries = [make_cached({"n": "x" * 30}, 0) for _ in range(4)]
     for number, entry in enumerate(entries):
         cache.put(number, "state", entry)
-    assert cache.get(0, "state", 1) is None, "the oldest has gone"
+    assert cache.get(0, "state", 1) is None, "the oldest entry is evicted"
     assert cache.get(3, "state", 1) is entries[3]
-    assert cache.get(3, "another state", 1) is None, "nothing outlives a change"
+    assert cache.get(3, "another state", 1) is None, "a state change invalidates the entry"
     cache.put(3, "state", entries[3])
-    assert cache.get(3, "state", response_cache.API_TTL_MS) is None, "nor some seconds"
+    assert cache.get(3, "state", response_cache.API_TTL_MS) is None, "the entry has expired"

@@ -84,7 +84,7 @@ async def test_matching_etag_returns_304(node: RunningNode, path: str) -> None:
 async def test_wildcard_etag_matches_only_existing_resources(node: RunningNode) -> None:
     assert (await node.get("/api/v1/status", headers={"If-None-Match": "*"})).status == 304
     missing = await node.get("/api/v1/minutes/1C", headers={"If-None-Match": "*"})
-    assert missing.status == 404, "there is nothing that the caller could have"
+    assert missing.status == 404, "a missing resource has no ETag to match"
 
 
 async def test_large_response_is_gzipped_when_accepted(node: RunningNode) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.web.middleware import socket_filter
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other kernels have no such filters")
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="socket filters require Linux")
 OTHER_CLIENTS = [
     "192.0.2.1",
     *(f"2001:0db8:0000:{number:04x}" for number in range(2 * socket_filter.MAX_BLOCKED_CLIENTS)),

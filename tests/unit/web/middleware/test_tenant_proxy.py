@@ -114,7 +114,7 @@ async def test_links_are_rewritten_to_the_tenant_prefix(nodes: tuple[RunningNode
     assert "coopnode host login mill" in login.text
     assert 'action="/at/mill/' in login.text
     results = await host.get("/at/mill/?q=jug")
-    assert "href=&#34;/x&#34;" in results.text, "what people write is no link, and is not touched"
+    assert "href=&#34;/x&#34;" in results.text, "user content is not rewritten"
 
 
 async def test_form_post_reaches_the_tenant(nodes: tuple[RunningNode, RunningNode, FakeSupervisor]) -> None:
@@ -201,7 +201,7 @@ async def test_tenant_over_quota_can_still_delete(nodes: tuple[RunningNode, Runn
     assert rejected.status == 507
     for path in ("%73tock/article", "stock/article?x=/remove"):
         disguised = await host.request("POST", f"/at/mill/own/{path}", data=fields, headers=headers)
-        assert disguised.status == 507, "however the address is written"
+        assert disguised.status == 507, "regardless of URL encoding"
     assert "ask your host for more" in rejected.text
     removed = await host.request("POST", "/at/mill/own/stock/remove", data={"form": form, "sku": "P1"}, headers=headers)
     assert removed.status == 303
@@ -297,12 +297,12 @@ async def test_unknown_and_internal_paths_are_refused(nodes: tuple[RunningNode, 
         assert (await host.get(f"/at/mill/{path}")).status == 404
     assert (await host.get("/at/mill/coop/v1/genesis")).status == 404
     for path in ("metrics", "%6detrics"):
-        assert (await host.get(f"/at/mill/{path}")).status == 403, "a stranger is not the seller's own machine"
+        assert (await host.get(f"/at/mill/{path}")).status == 403, "proxied requests do not count as local"
     assert (await host.json("/at/mill/api/v1/status"))["coop"] == "North"
     supervisor.url = "http://127.0.0.1:1"
     closed = await host.get("/at/mill/")
     assert closed.status == 503
-    assert "do not answer" in closed.text
+    assert "temporarily unavailable" in closed.text
 
 
 async def test_tenant_exports_its_node(
@@ -312,7 +312,7 @@ async def test_tenant_exports_its_node(
     cookie, form = await log_in(host, tenant)
     headers = {"Cookie": cookie, "Origin": host.url}
     code = archive_encryption.format_code(bytes(17))
-    assert "Pack and download" in (await host.get("/at/mill/own/move", headers=headers)).text
+    assert "Export and download" in (await host.get("/at/mill/own/move", headers=headers)).text
     invalid = await host.request("POST", "/at/mill/own/move", data={"form": form, "code": "ABCD"}, headers=headers)
     assert "eight groups" in invalid.text
     sent = await host.request("POST", "/at/mill/own/move", data={"form": form, "code": code}, headers=headers)
@@ -322,10 +322,10 @@ async def test_tenant_exports_its_node(
 
     # The export contains the keys, so it requires a recent login.
     monkeypatch.setattr(tenant_export, "RECENT_LOGIN_MS", 0)
-    assert "Pack and download" not in (await host.get("/at/mill/own/move", headers=headers)).text
+    assert "Export and download" not in (await host.get("/at/mill/own/move", headers=headers)).text
     rejected = await host.request("POST", "/at/mill/own/move", data={"form": form, "code": code}, headers=headers)
     assert rejected.status == 403
-    assert "Your keys go along" in rejected.text
+    assert "For security, log out and log in again" in rejected.text
 
     closed = await host.request("POST", "/at/mill/own/move/close", data={"form": form}, headers=headers)
     assert (closed.status, closed.headers["Location"], supervisor.removed) == (303, "/at/mill/", "mill")

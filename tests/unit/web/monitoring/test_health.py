@@ -56,7 +56,7 @@ async def test_readiness_lists_failure_reasons(node: RunningNode, monkeypatch: p
     monkeypatch.setattr(node.node.indexer, "_is_broken", True)
     response = await node.get("/readyz")
     assert response.status == 503
-    for text in ("Nothing can be written", "search index", "stopped publishing"):
+    for text in ("is not writable", "search index", "stopped publishing"):
         assert text in response.text
     assert "anna" not in response.text
     assert (await read_metrics(node))["coopnode_ready"] == 0
@@ -106,7 +106,7 @@ async def test_idle_node_probes_its_disk(node: RunningNode, monkeypatch: pytest.
     await probe.get_unready_reasons()
     monkeypatch.setattr(node.node, "write", fail)
     assert len(await probe.get_unready_reasons()) == 1
-    assert len(await probe.get_unready_reasons()) == 1, "it is not tried again at once"
+    assert len(await probe.get_unready_reasons()) == 1, "the probe is not repeated immediately"
 
 
 async def test_metrics_reflect_node_state(node: RunningNode) -> None:
@@ -170,7 +170,7 @@ async def test_untrusted_proxy_is_reported_to_the_operator(node: RunningNode) ->
     traffic.untrusted_proxy = "10.88.0.1"
     (reason,) = (await MetricsCollector(node.node, traffic, probe).to_json())["reasons"]
     assert "proxy at 10.88.0.1" in reason
-    assert await probe.get_unready_reasons() == [], "others need not know"
+    assert await probe.get_unready_reasons() == [], "the public readiness check does not mention it"
 
 
 async def test_metrics_are_forbidden_to_other_clients(node: RunningNode) -> None:
@@ -179,7 +179,7 @@ async def test_metrics_are_forbidden_to_other_clients(node: RunningNode) -> None
     assert "metrics_to" in response.text
     assert "coopnode_" not in response.text
     node.node.context.config = replace(node.node.context.config, metrics_to=("10.0.0.0/8",))
-    assert (await node.get("/metrics")).status == 200, "this machine may always"
+    assert (await node.get("/metrics")).status == 200, "localhost is always allowed"
 
 
 async def test_event_loop_lag_is_measured(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:

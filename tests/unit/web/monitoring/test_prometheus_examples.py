@@ -22,7 +22,7 @@ def promtool() -> str:
     """Path of Prometheus's validation tool."""
     executable = shutil.which("promtool")
     if executable is None:
-        pytest.skip("no promtool here: it comes with Debian's package prometheus")
+        pytest.skip("promtool is not installed (Debian package: prometheus)")
     return executable
 
 

@@ -64,7 +64,7 @@ async def test_member_is_notified_once_per_channel(
     async with running_notifier(room_coop, "solar") as node:
         await wait_until(lambda: len(inbox.received) == len(smtp.received) == 2)
         await let_scheduler_run(node)
-    assert len(inbox.received) == len(smtp.received) == 2, "what nobody has looked at is told once"
+    assert len(inbox.received) == len(smtp.received) == 2, "unread messages trigger a single notification"
     bodies = [message[0] for message in inbox.received]
     assert [(message["kind"], message["step"], message["room"]) for message in bodies] == [
         ("room", step, room) for step in ("invited", "said")
@@ -86,8 +86,8 @@ async def test_guest_notification_includes_the_room_link(room_coop: RoomEnvironm
         url = node.url
     emails = [message for message in smtp.received if message["To"] == "gil@example.org"]
     assert [message["Subject"] for message in emails] == [
-        "You are invited to a goal room.",
-        "Somebody has written in a goal room.",
+        "You have been invited to a goal room.",
+        "There is a new message in a goal room.",
     ]
     assert all(f"{url}/room/{link}" in message.get_content() for message in emails)
 

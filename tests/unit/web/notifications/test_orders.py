@@ -201,8 +201,8 @@ async def test_operator_can_send_test_notifications(
         configure(market, "anna", smtp_server="127.0.0.1:1")
         hook, mail = await scheduler.send_test_notification(node.node)
     assert "status 500" in hook["why"]
-    assert "has not taken an e-mail: SMTPConnectError" in mail["why"]
-    assert smtp.received[0]["Subject"] == "anna: this is how you hear of votes and orders."
+    assert "did not accept the email: SMTPConnectError" in mail["why"]
+    assert smtp.received[0]["Subject"] == "anna: this is a test. You will be notified of votes and orders this way."
 
 
 async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
@@ -210,16 +210,16 @@ async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnviron
     share = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), PriceLimit(10_000, "EUR"))
     customer, where = {"name": "Dora", "email": "dora@example.org"}, {"language": "de-CH"}
     market.post.execute("bert", checkout.check_out, link="28-signs", shares=[share], person=customer, where=where)
-    assert market.list_orders("bert", side="buyer")["total"] == 0, "what guests buy is their own matter"
+    assert market.list_orders("bert", side="buyer")["total"] == 0, "guest orders are not listed as the member's"
     async with running_notifier(market, "bert") as node:
         await wait_until(lambda: len(smtp.received) == 1)
         await let_scheduler_run(node)
         (opt_in,) = smtp.received
-        assert "28-signs" not in opt_in.get_content(), "a stranger may read it"
+        assert "28-signs" not in opt_in.get_content(), "the address is unconfirmed, so a stranger may read this"
         (confirm_path,) = re.findall(rf"{node.url}(/order/news/\S+)", opt_in.get_content())
         assert (await node.get(confirm_path)).status == 200
         await let_scheduler_run(node)
-        assert len(smtp.received) == 1, "programs that open links say nothing"
+        assert len(smtp.received) == 1, "a GET by a link scanner must not confirm"
         assert (await node.request("POST", f"{confirm_path[:-4]}AAA=")).status == 404
         assert (await node.request("POST", confirm_path)).headers["Location"] == "/order/28-signs"
         market.send_event("anna", market.list_orders("anna")["orders"][0]["thread"], "say", text="Hello")
@@ -257,7 +257,7 @@ def test_opt_in_emails_are_limited_per_address_and_day(market: OrderEnvironment,
     ("settings", "expected"),
     [
         ({"email": "nobody"}, "must be an address"),
-        ({"smtp_server": "mail.example"}, "needs your address"),
+        ({"smtp_server": "mail.example"}, "requires 'email'"),
         ({"language": "xx"}, "must be one of en, de, fr"),
     ],
 )

@@ -72,5 +72,5 @@ async def test_failing_routing_server_falls_back_to_estimates(
     plan = await plan_with_server(shop, handler)
     assert plan.stops
     assert plan.metres % DISTANCE_M
-    assert "was of no use" in caplog.text
-    assert "47.005" not in caplog.text, "where somebody starts stands in no log"
+    assert "Routing server failed" in caplog.text
+    assert "47.005" not in caplog.text, "the starting point is not logged"

@@ -35,7 +35,7 @@ async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
 
 async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
-    assert "It is empty" in (await guest.page("/basket")).text
+    assert "Your cart is empty" in (await guest.page("/basket")).text
     response = await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
     assert (response.status, response.headers["Location"]) == (303, "/basket?done=added")
     cart_response = await guest.get("/basket?done=added")
@@ -43,7 +43,7 @@ async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
     text = parse_page(cart_response).text
     assert "Wheat flour, 1 kg" in text
     assert "€3.20" in text
-    assert "€0.89 each · less from 6 on" in text
+    assert "€0.89 each · discount on 6 or more" in text
     assert "from 2 shops €8.54" in text
     folder = shop.node.context.data_dir.path
     assert not [
@@ -54,7 +54,7 @@ async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
 async def test_cart_cookie_is_scoped_to_the_cart_path(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     response = await guest.add_to_cart((members[MILL], "w1", 2))
-    assert "Path=/basket" in response.headers["Set-Cookie"], "so no other page is sent it"
+    assert "Path=/basket" in response.headers["Set-Cookie"], "other pages must not receive the cookie"
 
 
 async def test_cart_can_be_updated(shop: RunningNode) -> None:
@@ -68,14 +68,14 @@ async def test_cart_can_be_updated(shop: RunningNode) -> None:
     assert guest.cart.near == "47.0, 8.3"
     invalid = await guest.post("/basket/change", [("item", rows[0]), ("packs", "some")])
     assert "whole number" in parse_page(invalid, 400).text
-    assert len(guest.cart.items) == 2, "nothing is lost"
+    assert len(guest.cart.items) == 2, "the cart is unchanged"
 
 
 async def test_unavailable_items_show_alternative_sellers(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "rye", 1), (members[MILL], "w500", 30), (members[MILL], "rolls", 2))
     page = await guest.page("/basket")
-    for expected in ("Sold out", "Only 20 left", "Sold from 5 on", "Others have it: Corner Shop €0.85"):
+    for expected in ("Sold out", "Only 20 left", "Minimum order: 5", "Available from other sellers: Corner Shop €0.85"):
         assert expected in page.text
     assert f"/listing/{members[CORNER]}/f" in page.attribute_values("a", "href")
 
@@ -89,12 +89,12 @@ async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> N
     await shop.wait_for_index()
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 1))
-    assert "also sends goods, but not this order" in (await guest.page("/basket")).text
+    assert "cannot ship this order" in (await guest.page("/basket")).text
     await guest.post("/basket/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "47.001, 8.301"})
     assert "Cargo bike , €2.50" in (await guest.page("/basket")).text
     assert "€4.10" in (await guest.page("/basket/send")).text
     await guest.post("/basket/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "Atlantis"})
-    assert "No member says that it is in “Atlantis”" in (await guest.page("/basket")).text
+    assert "We could not find “Atlantis”" in (await guest.page("/basket")).text
 
 
 async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
@@ -103,15 +103,15 @@ async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
     response = await guest.check_out()
     assert response.status == 303
     assert response.headers["Cache-Control"] == "no-store"
-    assert [item.sku for item in guest.cart.items] == ["rye"], "what cannot be had stays in the basket"
+    assert [item.sku for item in guest.cart.items] == ["rye"], "unavailable items stay in the cart"
     text = (await guest.page(response.headers["Location"])).text
     assert "Your 2 orders" in text
-    assert "1 thing that cannot be had has stayed" in text
-    assert "accepted" in text, "the mill's own node is here"
+    assert "1 unavailable item is still in" in text
+    assert "accepted" in text, "the mill's own node accepts immediately"
     (order,) = (await shop.perform(order_operations.list_orders, side="seller"))["orders"]
     assert (order["status"], order["total"]["minor"], order["person"]) == ("accepted", 320, "Gil Guest")
     assert (await shop.perform(order_operations.list_orders, side="buyer"))["orders"] == [], (
-        "the member has bought nothing"
+        "the order belongs to the guest, not the member"
     )
 
 
@@ -135,12 +135,14 @@ async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> 
     )
     response = await guest.post("/basket/send", form)
     text = (await guest.page(response.headers["Location"])).text
-    assert "your turn" in text
-    assert "You had said yes to €3.20" in text
-    assert "together €4.00" in text
+    assert "action needed" in text
+    assert "You originally agreed to €3.20" in text
+    assert "total €4.00" in text
 
 
-@pytest.mark.parametrize(("field", "expected"), [("name", "your name is missing"), ("address", "need your address")])
+@pytest.mark.parametrize(
+    ("field", "expected"), [("name", "Enter your name"), ("address", "Enter your shipping address")]
+)
 async def test_missing_field_shows_error_and_keeps_input(shop: RunningNode, field: str, expected: str) -> None:
     await shop.perform(
         shipping_operations.set_shipping_method, way="Parcel", said={"fee_minor": 490, "currency": "EUR"}
@@ -163,7 +165,7 @@ async def test_cross_origin_cart_and_checkout_posts_are_rejected(
     assert (await guest.post("/basket", {"add": f"{members[MILL]}:1:w25"}, **evil)).status == 403
     assert (await shop.perform(order_operations.list_orders))["total"] == 0
     monkeypatch.setattr(csrf, "check_origin", lambda *_: None)
-    assert (await guest.post("/basket/send", form, **evil)).status == 303, "with the defence off it does"
+    assert (await guest.post("/basket/send", form, **evil)).status == 303, "succeeds without the origin check"
 
 
 async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -172,10 +174,10 @@ async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch
     for _ in range(checkout.MAX_CHECKOUTS_PER_HOUR):
         await guest.buy((members[HARDWARE], "soap", 1))
     await guest.add_to_cart((members[HARDWARE], "soap", 1))
-    assert "Come back later" in parse_page(await guest.check_out(), 429).text
+    assert "Try again later" in parse_page(await guest.check_out(), 429).text
     assert guest.cart.items
     monkeypatch.setattr(checkout, "get_client_key", lambda _: "192.0.2.2")
-    assert (await guest.check_out()).status == 303, "others go on"
+    assert (await guest.check_out()).status == 303, "other clients are unaffected"
 
 
 async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> None:
@@ -184,11 +186,11 @@ async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> Non
     core.config = replace(core.config, guests_an_hour=1)
     await guest.buy((members[HARDWARE], "soap", 1))
     await guest.add_to_cart((members[HARDWARE], "soap", 1))
-    assert "Come back later" in parse_page(await guest.check_out(), 429).text
+    assert "Try again later" in parse_page(await guest.check_out(), 429).text
     core.config = replace(core.config, guests_an_hour=0)
     page = await guest.page("/basket")
-    assert "takes no orders of guests" in page.text
-    assert "Go on to order" not in page.text
+    assert "Guest checkout is not available" in page.text
+    assert "Check out" not in page.text
 
 
 async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> None:
@@ -197,8 +199,8 @@ async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> Non
     guest.cookies[sessions.get_session_cookie_name(shop.node.context.member_id)] = token
     await guest.add_to_cart((members[HARDWARE], "soap", 2), (members[MILL], "w1", 1))
     page = await guest.page("/basket/send")
-    assert "You buy as The Mill" in page.text
-    assert "Wheat flour" not in page.text, "nobody buys from itself"
+    assert "You are ordering as The Mill" in page.text
+    assert "Wheat flour" not in page.text, "a member cannot buy its own products"
     assert "The Mill" in [field.get("value") for field in input_elements(page)]
     form = hidden_fields(page) | CUSTOMER
     assert (await guest.post("/basket/send", form | {"form": "x"})).status == 403
@@ -207,7 +209,9 @@ async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> Non
     assert bought["title"] == "soap"
     order_path = response.headers["Location"].partition("?")[0]
     assert "Your order" in (await guest.page(order_path)).text
-    assert (await GuestBrowser(shop).get(order_path)).headers["Location"] == "/login", "its link alone shows nothing"
+    assert (await GuestBrowser(shop).get(order_path)).headers["Location"] == "/login", (
+        "the link alone does not grant access"
+    )
 
 
 async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> None:
@@ -225,12 +229,12 @@ async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> No
         for field in input_elements(planned)
         if field.get("name") in ("add", "way")
     ]
-    assert ("add", f"{members[MILL]}:2:potato") in fields, "sold by the kilogram: two whole ones"
+    assert ("add", f"{members[MILL]}:2:potato") in fields, "sold per kilogram, so rounded up to two"
     await guest.post("/basket", fields)
     assert guest.cart.shipping_methods == {bytes.fromhex(members[MILL]): "pick-up"}
     page = await guest.page(f"/listing/{members[MILL]}/rolls")
     assert "5" in [field.get("value") for field in input_elements(page) if field.get("name") == "packs"], (
-        "the smallest order"
+        "the minimum order quantity"
     )
 
 
@@ -256,20 +260,20 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
         assert "€16.39" in (await guest.page("/basket")).text
         await guest.post("/basket/change", fields)
         text = (await guest.page("/basket")).text
-        assert "The Mill fetches it all and brings it to you for €3.00" in text
-        assert "You save €10.80" in text
+        assert "Get everything in one delivery from The Mill for €3.00" in text
+        assert "Save €10.80" in text
         await guest.post("/basket/change", [*fields, ("together", "1")])
         text = (await guest.page("/basket")).text
         assert "€5.59" in text
-        assert "The Mill brings it to you." in text
-        assert "The Mill fetches it there and brings it to you." in text
+        assert "Delivered by The Mill." in text
+        assert "Picked up and delivered by The Mill." in text
         assert "address" in [
             field.get("id") for tag, field in (await guest.page("/basket/send")).tags if tag == "textarea"
         ]
         response = await guest.check_out()
         text = (await guest.page(response.headers["Location"])).text
         assert "Your 3 orders" in text
-        assert "as soon as all other shops have said yes" in text, "the corner shop's node is away"
+        assert "once all other sellers have confirmed" in text, "the corner shop's node is offline"
     coop.close()
 
 
@@ -277,10 +281,10 @@ async def test_unreplicated_shop_is_asked_for_a_quote(shop: RunningNode, monkeyp
     monkeypatch.setattr(CatalogReader, "is_remote", lambda *_: True)
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[CORNER], "kept-elsewhere", 3))
-    assert "The shop will tell you the price" in (await guest.page("/basket")).text
+    assert "The shop will send you a quote" in (await guest.page("/basket")).text
     page = await guest.page("/basket/send")
-    assert "price to come" in page.text
+    assert "Quote to follow" in page.text
     response = await guest.post("/basket/send", hidden_fields(page) | CUSTOMER)
     text = (await guest.page(response.headers["Location"])).text
     assert "3 × kept-elsewhere" in text
-    assert "The shop works out the price" in text or "waits for the shop" in text
+    assert "The seller is calculating the price" in text or "waiting for the seller" in text

@@ -137,17 +137,17 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
     coop.clock.ahead_ms += 250_000
     async with running_node(anna) as node:
         page = parse_page(await node.get("/?q=hammer"))
-        assert "3 offers for “hammer”" in page.text
-        assert "12 in stock · said 4 min ago" in page.text
-        assert "sold out · said 4 min ago" in page.text
-        assert "stock not told · listed 4 min ago" in page.text
+        assert "3 results for “hammer”" in page.text
+        assert "12 in stock · updated 4 min ago" in page.text
+        assert "sold out · updated 4 min ago" in page.text
+        assert "Stock unknown · listed 4 min ago" in page.text
         assert "€1,234.56" in page.text
-        assert "price on request" in page.text
+        assert "Price on request" in page.text
         assert "B Bert & Söhne" in page.text
-        assert "The catalogues of all 2 members are complete here" in page.text
+        assert "Includes the full catalogs of all 2 members" in page.text
         assert page.attribute_values("input", "value") == ["hammer"]
         front = parse_page(await node.get("/"))
-        assert "2 independent businesses with one vote each" in front.text
+        assert "Shop from 2 independent businesses" in front.text
         assert {f"/members/{seller.core.member_id.hex()}" for seller in (anna, bert)} <= set(
             front.attribute_values("a", "href")
         )
@@ -156,7 +156,7 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
         ]
         detail = parse_page(await node.get(link))
         assert "Heavy. Very." in detail.text
-        assert "tax rate 19 %" in detail.text, "nobody has said whether it comes on top"
+        assert "tax rate 19 %" in detail.text, "the listing does not say whether tax is included"
         assert "4 min ago" in detail.text
         api_links = [href for href in detail.attribute_values("a", "href") if href.startswith("/api/v1/listings/")]
         assert (await node.json(api_links[0]))["title"] == "Hammer"
@@ -219,7 +219,7 @@ async def test_member_content_is_escaped(coop: LocalCoop) -> None:
 async def test_search_query_is_escaped(solo_node: RunningNode) -> None:
     page = parse_page(await solo_node.get("/?q=%22%3E%3Cscript%3E%E2%80%AE%00"))
     assert page.attribute_values("input", "value") == ['"><script>']
-    assert "Nothing found" in page.text
+    assert "No results found" in page.text
 
 
 async def test_search_pagination(solo_node: RunningNode) -> None:
@@ -228,7 +228,7 @@ async def test_search_pagination(solo_node: RunningNode) -> None:
     path = "/?q=nail+mm"
     for _ in range(3):
         page = parse_page(await solo_node.get(path))
-        assert "45 offers for “nail mm”" in page.text
+        assert "45 results for “nail mm”" in page.text
         seen += [href for href in page.attribute_values("a", "href") if href.startswith("/listing/")]
         following = [
             attributes["href"]
@@ -282,9 +282,9 @@ async def test_member_pages_show_counts_and_ages(coop: LocalCoop) -> None:
     async with running_node(anna) as node:
         page = parse_page(await node.get("/members"))
         assert "2 members" in page.text
-        assert "Anna 0 articles said 3 days ago" in page.text
-        assert "Bert 1,200 articles said 3 days ago" in page.text
-        assert "2 of the complete ones are more than a day old." in page.text
+        assert "Anna 0 products updated 3 days ago" in page.text
+        assert "Bert 1,200 products updated 3 days ago" in page.text
+        assert "2 of the full catalogs are more than a day old." in page.text
         detail = parse_page(await node.get(f"/members/{bert.core.member_id.hex()}"))
         assert bert.core.member_id.hex() in detail.text
 
@@ -293,7 +293,7 @@ async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> 
     async with running_node(coop.add_node("Solo & Co")) as node:
         for path in ("/", "/?q=x", "/members", "/votes", "/about", "/policy", "/minutes"):
             page = parse_page(await node.get(path))
-            assert "belongs to no co-op yet" in page.text
+            assert "has not joined a co-op yet" in page.text
             assert "coopnode coop found" in page.text
             assert "coopnode coop join INVITATION" in page.text
             assert "Solo & Co" in page.text
@@ -302,11 +302,11 @@ async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> 
 @pytest.mark.parametrize(
     ("path", "status", "expected"),
     [
-        ("/nowhere", 404, "There is nothing at this address."),
-        ("/static/../app.py", 404, "There is nothing at this address."),
+        ("/nowhere", 404, "Page not found."),
+        ("/static/../app.py", 404, "Page not found."),
         ("/listing/zz/x", 404, "40 hex digits"),
-        ("/members/" + "00" * 20, 404, "no such member"),
-        ("/members?offset=-1", 400, "whole number from 0 to 1000000"),
+        ("/members/" + "00" * 20, 404, "Member not found"),
+        ("/members?offset=-1", 400, "an integer from 0 to 1000000"),
         ("/?q=" + "a" * 501, 400, "at most 500 characters"),
         ("/?q=%ff", 400, "not percent-encoded UTF-8"),
     ],
@@ -361,7 +361,7 @@ def test_quantity_money_and_date_formatting() -> None:
         "120\u00a0km",
     )
     assert filters.format_datetime(0) == '<time datetime="1970-01-01T00:00Z">1 Jan 1970, 00:00 UTC</time>'
-    assert filters.format_datetime(2**63) == "in a far future"
+    assert filters.format_datetime(2**63) == "in the distant future"
 
 
 def test_untrusted_text_is_sanitized() -> None:

@@ -25,16 +25,16 @@ async def test_vote_pages_separate_final_from_provisional_results(four_members: 
     async with serve_member(four_members) as node:
         votes = parse_page(await node.get("/votes")).text
         detail = parse_page(await node.get(f"/votes/{poll}")).text
-        assert "There are no more." in parse_page(await node.get("/votes?offset=20")).text
+        assert "No more proposals." in parse_page(await node.get("/votes?offset=20")).text
         assert (await node.get("/votes/00")).status == 404
     assert votes.index("Set the fee") < votes.index("Share a van")
-    assert "Voting is open closes in 2 h, on" in votes
-    assert "it sets the fee on members' sales to the median of all ballots. Proposed by anna" in votes
-    assert "2 of 4 have voted; the quorum of 1 is reached" in votes
-    assert "So far, counted by this node only: 0.4 % is the median" in votes
-    assert "Carried 2 yes, 1 no" in votes
-    assert "So far provisional" in detail
-    assert "official" not in detail
+    assert "Voting open closes in 2 h, on" in votes
+    assert "this proposal sets the fee on members' sales to the median of all ballots. Proposed by anna" in votes
+    assert "2 of 4 have voted; quorum of 1 reached" in votes
+    assert "Provisional result on this site: median 0.4 %" in votes
+    assert "Passed 2 yes, 1 no" in votes
+    assert "Current results provisional" in detail
+    assert "Results final" not in detail
     assert "What for?" in detail
     assert f"coopnode vote cast {poll[:8]}" in detail
 
@@ -47,11 +47,11 @@ async def test_closed_vote_shows_rounds_and_ballots(four_members: InMemoryCoop) 
     four_members.run_operation("anna", governance_operations.conclude_proposal, proposal=poll, text="We move in May.")
     async with serve_member(four_members) as node:
         page = parse_page(await node.get(f"/votes/{poll}"))
-    assert "Result official" in page.text
+    assert "Results final" in page.text
     assert "We move in May." in page.text
     assert "First choices" in page.text
-    assert "excluded" in page.text
-    assert "chosen" in page.text
+    assert "eliminated" in page.text
+    assert "selected" in page.text
     assert "North > " not in page.text
     assert "bert : South > North" in page.text
     assert "In the minutes" in page.text
@@ -63,10 +63,10 @@ async def test_hidden_poll_explains_that_results_are_hidden(four_members: InMemo
     async with serve_member(four_members) as node:
         votes = parse_page(await node.get("/votes")).text
         detail = parse_page(await node.get(f"/votes/{poll}")).text
-    assert "The result is hidden until the poll closes." in votes
-    assert "who reads the store of its own node can count them" in detail
-    assert "Who voted how" not in detail
-    assert "To choose from: Anna Bert" in detail
+    assert "Results are hidden until voting closes." in votes
+    assert "members can still count them in their own database" in detail
+    assert "Individual votes" not in detail
+    assert "Options: Anna Bert" in detail
 
 
 async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop) -> None:
@@ -90,7 +90,7 @@ async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop)
                 "void",
             )
         }
-    assert "voting begins in 1 min" in labels["notice"]
+    assert "voting opens in 1 min" in labels["notice"]
     assert "closes in 5 h" in labels["open"]
     assert "takes effect in 3 days" in labels["carried"]
     assert len(set(labels.values())) == len(labels)
@@ -112,16 +112,16 @@ async def test_about_policy_and_minutes_pages(four_members: InMemoryCoop) -> Non
         minutes = parse_page(await node.get("/minutes?limit=3"))
         page = parse_page(await node.get("/minutes/5"))
         rest = parse_page(await node.get("/minutes?limit=3&offset=6"))
-    assert "3 of these 4 tellers must sign each page of the minute book." in about.text
+    assert "Each entry in the minutes must be certified by 3 of these 4 tellers." in about.text
     assert "Is it from here?" in about.text
     assert all(name in about.text for name in MEMBER_NAMES)
     assert "Fee on members' sales: 0.4 %" in policy.text
     assert policy.attribute_values("path", "d")[0].startswith("M0 100H")
     assert "0.4 % since" in value.text
     assert "Is it from here?" in text.text
-    assert "Page 7" in minutes.text
+    assert "Entry 7" in minutes.text
     assert "Voted: anna." in page.text or "Voted: anna ." in page.text
-    assert "The charter" in rest.text
+    assert "Charter" in rest.text
 
 
 @pytest.mark.parametrize(

@@ -54,10 +54,10 @@ def editor(node: RunningNode) -> None:
 
 
 async def test_non_editor_cannot_write_guides(node: RunningNode, member: AdminSession) -> None:
-    assert "Nothing has been written yet." in parse_page(await node.get("/guides")).text
+    assert "No guides yet." in parse_page(await node.get("/guides")).text
     assert (await node.get("/guides/none")).status == 404
     assert (await node.get(PATH)).status == 303
-    assert "Propose an election" in parse_page(await member.get(PATH)).text
+    assert "propose an election" in parse_page(await member.get(PATH)).text
     rejected = parse_page(await member.post_form(PATH, title="Mine", text="Some", language="en"), 400)
     assert "Only an editor" in rejected.text
 
@@ -74,18 +74,18 @@ async def test_editor_publishes_edits_and_removes_a_guide(
     cache_remote_image(node, "https://boxes.example/b.png", LARGE_SIZE_PX)
     assert (await node.get(image)).text == "https://boxes.example/b.png"
     assert (await node.get(image[:-1] + ("0" if image[-1] != "0" else "1"))).status == 404
-    assert "Change this page" not in page.text
+    assert "Edit guide" not in page.text
 
     form = parse_page(await member.get(f"{PATH}?name=welcome&language=en"))
     (seen_ms,) = [field["value"] for tag, field in form.tags if tag == "input" and field.get("name") == "after_ms"]
     fields = {"name": "welcome", "title": "Welcome", "language": "en", "was": "en", "after_ms": seen_ms or ""}
     assert (await member.post_form(PATH, text="Newer.", note="shorter", **fields)).status == 303
     late = parse_page(await member.post_form(PATH, text="Late <i>one</i>.", **fields), 400)
-    assert "There is a newer version" in late.text
+    assert "Someone saved a newer version" in late.text
     (now_ms,) = [field["value"] for tag, field in late.tags if tag == "input" and field.get("name") == "after_ms"]
     assert (await member.post_form(PATH, text="Late.", **{**fields, "after_ms": now_ms or ""})).status == 303
     assert "Late." in parse_page(await node.get("/guides/welcome")).text
-    assert "This is an earlier version." in parse_page(await node.get("/guides/welcome?version=1")).text
+    assert "You are viewing an older version." in parse_page(await node.get("/guides/welcome?version=1")).text
     assert (await member.post_form(f"{PATH}/remove", name="welcome", language="en")).status == 303
     assert (await node.get("/guides/welcome")).status == 404
 
@@ -108,11 +108,11 @@ async def test_brand_logo_appears_only_on_licensed_products(node: RunningNode, m
     await node.perform(
         brands.set_brand, name="Valley Bread", text="Baked here.", guide="bread", mark="https://v.example/m"
     )
-    assert "brand of the co-op" not in parse_page(await node.get(location)).text
-    assert "you have no licence for this article" in parse_page(await member.get(location)).text
+    assert "Co-op brand" not in parse_page(await node.get(location)).text
+    assert "you have no license for this product" in parse_page(await member.get(location)).text
     await node.perform(brands.grant_brand_license, brand="Valley Bread", member=core.member_id.hex())
     page = parse_page(await node.get(location))
-    assert "Valley Bread brand of the co-op" in page.text
+    assert "Valley Bread Co-op brand" in page.text
     (logo,) = [src for src in page.attribute_values("img", "src") if src.startswith("/brands/valley-bread/mark?v=")]
     cache_remote_image(node, "https://v.example/m", THUMBNAIL_SIZE_PX)
     assert (await node.get(logo)).text == "https://v.example/m"

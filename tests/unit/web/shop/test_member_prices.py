@@ -109,7 +109,7 @@ async def test_guest_never_sees_member_prices(node: RunningNode, member: AdminSe
         response = await node.get(path)
         assert not reveals_discount(response), path
         assert not path.startswith("/api") or not reveals_discount(await member.get(path)), (
-            "a program is a guest, whoever asks"
+            "the API treats every client as a guest"
         )
     assert not reveals_discount(await view_cart(node, anna))
     for path in ("/list", "/list/plan"):
@@ -145,12 +145,12 @@ async def test_discount_form_creates_and_removes_a_discount(member: AdminSession
     fields = {"name": "For Anna", "who": "named", "members": anna, "percent": "7.5", "until": "2999-12-31"}
     assert (await member.post_form("/own/discounts", **fields)).status == 303
     page = parse_page(await member.get("/own/discounts?name=For+Anna"))
-    assert "7.5\u00a0% less" in page.text or "7.5 % less" in page.text
+    assert "7.5 % off" in page.text or "7.5 % off" in page.text
     assert {"value": "2999-12-31"}.items() <= next(
         attributes for _, attributes in page.tags if attributes.get("id") == "until"
     ).items()
-    assert DISCOUNT_NAME in page.text, "what others give stands there too"
+    assert DISCOUNT_NAME in page.text, "other members' discounts are listed too"
     invalid = await member.post_form("/own/discounts", name="For Anna", percent="200")
-    assert (invalid.status, "100 at most" in invalid.text) == (400, True)
+    assert (invalid.status, "up to 100" in invalid.text) == (400, True)
     assert (await member.post_form("/own/discounts/remove", name="For Anna")).status == 303
     assert "For Anna" not in parse_page(await member.get("/own/discounts")).text

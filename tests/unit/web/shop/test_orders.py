@@ -60,12 +60,14 @@ async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:
     response = await GuestBrowser(shop).get(order_path)
     assert (response.headers["Cache-Control"], response.headers["X-Robots-Tag"]) == ("no-store", "noindex")
     text = parse_page(response).text
-    assert "Keep this address" in text
-    assert "6 × Peeled tomatoes" in text, "from a shop that has not answered yet"
+    assert "Bookmark this page" in text
+    assert "6 × Peeled tomatoes" in text, "from a shop that has not responded yet"
     assert (await guest.get(order_path[:-1])).status == 404
     files = shop.node.context.data_dir.path.rglob("*")
     token = order_path.rpartition("/")[2].encode()
-    assert not [path for path in files if path.is_file() and token in path.read_bytes()], "only its hash is kept"
+    assert not [path for path in files if path.is_file() and token in path.read_bytes()], (
+        "only the token's hash is stored"
+    )
 
 
 async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
@@ -77,8 +79,8 @@ async def test_offline_shop_is_shown_as_waiting(shop: RunningNode) -> None:
         lambda: any(message.attempts for message in store.read(lambda tables: tables.messages.list_unacknowledged()))
     )
     text = (await guest.page(order_path)).text
-    assert "waits for the shop" in text
-    assert "Waits for Corner Shop since" in text
+    assert "waiting for the seller" in text
+    assert "Not yet delivered to Corner Shop (since" in text
 
 
 async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> None:
@@ -92,24 +94,31 @@ async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> 
     account = {"name": "The Mill", "iban": "DE02120300000000202051", "reference": "R1"}
     await seller_action(shop, "bill", account=account)
     text = (await guest.page(order_path)).text
-    for expected in ("Is it fresh?", "Ground today.", "ready to be fetched", "At the back door", "To pay: €3.20", "R1"):
+    for expected in (
+        "Is it fresh?",
+        "Ground today.",
+        "ready for pickup",
+        "At the back door",
+        "Amount due: €3.20",
+        "R1",
+    ):
         assert expected in text
     await guest.post(order_path, {"order": thread_id, "step": "pay"})
     await guest.post(order_path, {"order": thread_id, "step": "receive", "parcel": "1"})
-    assert "You have got everything" in (await guest.page(order_path)).text
+    assert "You have received all items" in (await guest.page(order_path)).text
     lines = {"order": thread_id, "step": "return", "packs0": "1", "text": "Too much"}
     assert "why" in parse_page(await guest.post(order_path, lines | {"text": ""}), 400).text
     assert (await guest.post(order_path, lines)).status == 303
     await guest.post(order_path, {"order": thread_id, "step": "dispute", "text": "One bag is open"})
     assert "One bag is open" in (await guest.page(order_path)).text
     await guest.post(order_path, {"order": thread_id, "step": "settle"})
-    assert "You are not content:" not in (await guest.page(order_path)).text
+    assert "You reported a problem:" not in (await guest.page(order_path)).text
 
 
 async def test_order_record_can_be_downloaded_and_verified(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     order_path = await guest.buy((members[MILL], "w1", 2))
-    assert "on the node of The Mill alone" in (await guest.page(order_path)).text
+    assert "Only the seller, The Mill, holds a copy" in (await guest.page(order_path)).text
     thread_id = (await list_orders(shop))[0]["thread"]
     assert (await guest.get(f"{order_path[:-1]}/{thread_id}/file")).status == 404
     response = await shop.client.get(f"{shop.url}{order_path}/{thread_id}/file")
@@ -117,7 +126,7 @@ async def test_order_record_can_be_downloaded_and_verified(shop: RunningNode) ->
     assert response.headers["Content-Disposition"].endswith(f'"order-{thread_id[:8]}.coopnode"')
     for private in ("Gil", "Mill Lane"):
         assert private.encode() not in data
-    assert "The file of an order" in (await guest.page("/order/check")).text
+    assert "Order record file" in (await guest.page("/order/check")).text
 
     async def check(file: bytes, status: int = 200) -> str:
         form = aiohttp.FormData()
@@ -125,17 +134,17 @@ async def test_order_record_can_be_downloaded_and_verified(shop: RunningNode) ->
         return parse_page(await shop.request("POST", "/order/check", data=form), status).text
 
     text = await check(data)
-    for expected in ("signed by The Mill", "Bought by a guest, on the node of The Mill", "2 × ", "€3.20"):
+    for expected in ("signed by The Mill", "Ordered by a guest via The Mill", "2 × ", "€3.20"):
         assert expected in text
     for invalid in (b"", b"{}", data.replace(b"EUR", b"USD")):
-        assert "no order that was signed" in await check(invalid, 400)
+        assert "not a valid order record" in await check(invalid, 400)
 
 
 async def test_order_on_statement_needs_no_payment(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(OrderState, "is_centrally_billed", True)
     guest, members = GuestBrowser(shop), await member_ids(shop)
     text = (await guest.page(await guest.buy((members[MILL], "w1", 2)))).text
-    assert ("nobody pays it by itself" in text, "To pay:" in text) == (True, False)
+    assert ("No separate payment is needed" in text, "Amount due:" in text) == (True, False)
 
 
 async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
@@ -143,9 +152,9 @@ async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
     order_path = await guest.buy((members[MILL], "w1", 2))
     thread_id = (await list_orders(shop))[0]["thread"]
     assert (await guest.post(order_path, {"order": thread_id, "step": "cancel"})).status == 303
-    assert "called off" in (await guest.page(order_path)).text
+    assert "canceled" in (await guest.page(order_path)).text
     again = parse_page(await guest.post(order_path, {"order": thread_id, "step": "cancel"}), 400)
-    assert "too late" in again.text
+    assert "not possible in the order's status" in again.text
 
 
 async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> None:
@@ -157,15 +166,15 @@ async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> Non
     order_path = (await guest.post("/basket/send", form | {"name": "Gil"})).headers["Location"].partition("?")[0]
     page = await guest.page(order_path)
     assert "Only 3 left" in page.text
-    assert "Others have it: Corner Shop" in page.text
+    assert "Available from other sellers: Corner Shop" in page.text
     quote_form = hidden_fields(page) | {"step": "order"}
     shipping_options = [str(field["value"]) for field in input_elements(page) if field.get("name") == "delivery"]
     assert shipping_options == ["0:270"]
     assert (await guest.post(order_path, quote_form | {"delivery": "0:100"})).status == 400, (
-        "another sum than was quoted"
+        "the total differs from the quote"
     )
     assert (await guest.post(order_path, quote_form | {"delivery": "0:270", "quote": "00" * 32})).status == 400, (
-        "another quote"
+        "unknown quote"
     )
     assert (await guest.post(order_path, quote_form | {"delivery": shipping_options[0]})).status == 303
     assert "accepted" in (await guest.page(order_path)).text
@@ -211,12 +220,12 @@ async def test_guest_can_delete_their_data(shop: RunningNode) -> None:
     page = await guest.page(order_path)
     assert f"{order_path}/erase" in page.attribute_values("form", "action")
     response = await guest.post(f"{order_path}/erase", {})
-    assert "erased" in (await guest.page(response.headers["Location"])).text
+    assert "Your data has been deleted" in (await guest.page(response.headers["Location"])).text
     assert (await guest.get(order_path)).status == 404
     assert await count_personal_data(shop) == 0
     await run_retention(shop)
     assert len(await shop.node.read(lambda tables: tables.messages.list_unacknowledged())) == 2, (
-        "what calls it off still goes out"
+        "the cancellation is still sent"
     )
 
 
@@ -226,8 +235,8 @@ async def test_deletion_request_is_forwarded_to_sellers(shop: RunningNode) -> No
     await guest.post(f"{order_path}/erase", {})
     (order,) = await list_orders(shop)
     detail = await shop.perform(order_operations.show_order, order=order["thread"])
-    assert detail["history"][-1]["text"] == "Please erase my name and address as soon as the law lets you."
-    assert detail["person"]["name"] == "Gil Guest", "the seller's own record is the seller's"
+    assert detail["history"][-1]["text"] == "Please delete my name and address as soon as the law allows."
+    assert detail["person"]["name"] == "Gil Guest", "the seller keeps its own record"
 
 
 async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: RunningNode) -> None:
@@ -242,9 +251,9 @@ async def test_guest_data_expires_after_retention_period(coop: LocalCoop, shop: 
 
     assert "Peeled tomatoes" in await page_after_days(days - 1)
     text = await page_after_days(days + 1)
-    assert "Peeled tomatoes" not in text, "no more came of it"
-    assert "Wheat flour" in text, "it was accepted, so something may still come"
-    assert "no orders under this link" in await page_after_days(guest_retention.INACTIVE_DAYS + 1)
+    assert "Peeled tomatoes" not in text, "the order never progressed"
+    assert "Wheat flour" in text, "an accepted order is kept longer"
+    assert "No orders were found for this link" in await page_after_days(guest_retention.INACTIVE_DAYS + 1)
 
 
 # Log privacy

@@ -51,9 +51,9 @@ async def test_filters_are_removable_links(shop: RunningNode) -> None:
     page = parse_page(await shop.get("/?q=lamp"))
     (link,) = {href for href in page.attribute_values("a", "href") if "category=Lamps" in href}
     filtered = parse_page(await shop.get(link))
-    assert "1 offer" in filtered.text or "2 offers" in filtered.text
+    assert "1 result" in filtered.text or "2 results" in filtered.text
     assert "/?q=lamp" in filtered.attribute_values("a", "href")  # removes the filter
-    assert "Nothing found" in parse_page(await shop.get("/?q=lamp&price=1-2")).text
+    assert "No results found" in parse_page(await shop.get("/?q=lamp&price=1-2")).text
     assert "points:" in parse_page(await shop.get("/?q=lamp&why=1")).text
     for invalid in ("price=cheap", "sort=luck", "seller=zz", "after=x", "within=x", "within=3"):
         assert (await shop.get(f"/?q=lamp&{invalid}")).status == 400, invalid
@@ -66,10 +66,10 @@ async def test_product_page_lists_all_sellers(shop: RunningNode) -> None:
     product = parse_page(await shop.get(link)).text
     assert product.index("€5.78") < product.index("€4.99")  # sold-out offers come last
     me = shop.node.context.member_id.hex()
-    assert "Others who sell it" in parse_page(await shop.get(f"/listing/{me}/a")).text
-    assert "Others who sell it" not in parse_page(await shop.get(f"/listing/{me}/c")).text
+    assert "Other sellers" in parse_page(await shop.get(f"/listing/{me}/a")).text
+    assert "Other sellers" not in parse_page(await shop.get(f"/listing/{me}/c")).text
     for number in ("1", "x", "9" * 30):
-        assert "Nobody sells this now." in parse_page(await shop.get(f"/product/{number}"), 404).text
+        assert "This product is no longer available." in parse_page(await shop.get(f"/product/{number}"), 404).text
 
 
 async def test_search_by_distance(shop: RunningNode) -> None:
@@ -81,14 +81,14 @@ async def test_search_by_distance(shop: RunningNode) -> None:
     assert (await shop.get("/?q=&sort=distance")).status == 200  # no location given
     typed = parse_page(await shop.get("/?q=lamp&near=47.09,+8.3&sort=distance&within=25"))
     assert "near you ×" in typed.text
-    assert "up to 25 km away ×" in typed.text
+    assert "within 25 km ×" in typed.text
     assert "You" in typed.text  # on the map
     assert "/?q=lamp&sort=distance" in typed.attribute_values(
         "a", "href"
     )  # removing the location also removes the radius
     assert "near Anna ×" in parse_page(await shop.get("/?q=lamp&near=Anna")).text
     unknown_place = await shop.get("/?q=lamp&near=%3Cb%3EAtlantis&sort=distance")
-    assert "No member says that it is in “<b>Atlantis”." in parse_page(unknown_place).text
+    assert "We could not find “<b>Atlantis”." in parse_page(unknown_place).text
     assert "<b>Atlantis" not in unknown_place.text
     assert (
         "2 km" in parse_page(await shop.get("/members")).text or "5 km" in parse_page(await shop.get("/members")).text

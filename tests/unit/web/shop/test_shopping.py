@@ -49,23 +49,23 @@ def checkbox_values(page: HtmlPage, name: str, *, ticked: bool = False) -> list[
 
 async def test_list_is_matched_line_by_line(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    assert "2 of 3 things found" in page.text
-    assert "about €14.18" in page.text, "two bags of flour and two boxes of bolts"
+    assert "2 of 3 items found" in page.text
+    assert "Estimated total: €14.18" in page.text, "two bags of flour and two boxes of bolts"
     assert "Hexagon bolt M8 x 40, box of 50" in page.text
-    assert "Nobody has this now" in page.text
+    assert "Currently unavailable" in page.text
     assert shopping_models.decode_list_link(encoded_list(page)) == ShoppingList(SHOPPING_LIST)
 
 
 async def test_selection_is_kept_with_the_list(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
     shown, ticked = checkbox_values(page, "take0"), checkbox_values(page, "take0", ticked=True)
-    assert len(ticked) == 2, "the large bag is too much"
+    assert len(ticked) == 2, "the large bag exceeds the requested amount"
     last = shown[-1]
     fields = {"shown0": " ".join(shown), "ticked0": " ".join(ticked), "take0": last}
     chosen = parse_page(await post_list(shop, list=encoded_list(page), **fields))
     assert checkbox_values(chosen, "take0", ticked=True) == [last]
     again = parse_page(await post_list(shop, list=encoded_list(chosen), text="milk\n1 kg wheat flour"))
-    assert checkbox_values(again, "take1", ticked=True) == [last], "it holds for another list as well"
+    assert checkbox_values(again, "take1", ticked=True) == [last], "the selection also applies to an edited list"
     assert "€25.00" in again.text
 
 
@@ -96,16 +96,16 @@ async def test_list_can_be_uploaded_as_a_file(shop: RunningNode, encoding: str) 
     form = aiohttp.FormData({"text": ""})
     form.add_field("file", "2 kg wheat flour\ncrème brûlée".encode(encoding), filename="list.txt")
     page = parse_page(await shop.request("POST", "/list", data=form))
-    assert "1 of 2 things found" in page.text
+    assert "1 of 2 items found" in page.text
     assert "crème brûlée" in page.text
 
 
 async def test_invalid_list_shows_form_error(shop: RunningNode) -> None:
-    assert "Write down what you need" in parse_page(await post_list(shop, text=" "), 400).text
-    assert "damaged" in parse_page(await post_list(shop, list="x"), 400).text
+    assert "Enter the items you need" in parse_page(await post_list(shop, text=" "), 400).text
+    assert "link is invalid" in parse_page(await post_list(shop, list="x"), 400).text
     page = parse_page(await post_list(shop, text="milk\n" * 101), 400)
-    assert "at most 100 things" in page.text
-    assert "milk\nmilk" in (await post_list(shop, text="milk\n" * 101)).text, "what was typed is not lost"
+    assert "at most 100 items" in page.text
+    assert "milk\nmilk" in (await post_list(shop, text="milk\n" * 101)).text, "the input is preserved"
 
 
 async def test_list_does_not_leak_into_urls_or_files(shop: RunningNode) -> None:
@@ -133,9 +133,9 @@ async def test_partial_replica_does_not_forward_list_searches(
     forwarded: list[str] = []
     monkeypatch.setattr(type(shop.node.forwarder), "search", lambda _, text, *_more: forwarded.append(text))
     page = parse_page(await post_list(shop, text=SHOPPING_LIST))
-    assert "Not found here" in page.text
+    assert "Not found on this site" in page.text
     assert "/?q=printer+toner" in page.attribute_values("a", "href")
-    assert not forwarded, "nobody is told before the buyer wants it"
+    assert not forwarded, "nothing is forwarded until the buyer asks"
 
 
 async def test_member_is_not_offered_its_own_shop(shop: RunningNode) -> None:
@@ -158,11 +158,11 @@ TRIP = {"text": SHOPPING_LIST, "near": "47.005, 8.305", "leave": "2027-03-12T09:
 async def test_plan_modes_are_compared(shop: RunningNode) -> None:
     page = parse_page(await post_list(shop, "/list/plan", **TRIP))
     assert "2 stops" in page.text
-    assert "€14.38 for 2 of 3 things" in page.text, "the dearer flour lies on the way"
-    for mode in ("Best mix", "Cheapest", "All delivered"):
+    assert "€14.38 for 2 of 3 items" in page.text, "the more expensive flour is on the route"
+    for mode in ("Best overall", "Cheapest", "Delivery only"):
         assert mode in page.text
-    assert "not possible" in page.text, "nobody here delivers"
-    assert {"#stop0", "#stop1", "#start"} <= set(page.attribute_values("a", "href")), "on the map"
+    assert "not available" in page.text, "no shop delivers"
+    assert {"#stop0", "#stop1", "#start"} <= set(page.attribute_values("a", "href")), "the map links to the stops"
     assert [href for href in page.attribute_values("a", "href") if href.startswith("geo:47.")]
     assert "printer toner" in page.text
     fewer = parse_page(await post_list(shop, "/list/plan", **TRIP, stops="1", mode="cheapest"))
@@ -173,20 +173,20 @@ async def test_plan_modes_are_compared(shop: RunningNode) -> None:
 async def test_guest_can_request_an_optimality_check(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trips, "GUEST_SOLVER_S", 20)
     first = await post_list(shop, "/list/plan", **TRIP)
-    assert "Is this the best plan?" in parse_page(first).text
-    assert "Proven" not in first.text
+    assert "Check for a better route" in parse_page(first).text
+    assert "best possible plan" not in first.text
     page = parse_page(await post_list(shop, "/list/plan", **TRIP, prove="1"))
-    assert "Proven: no plan is better." in page.text
-    assert "Is this the best plan?" not in page.text, "it has been answered"
+    assert "This is the best possible plan." in page.text
+    assert "Check for a better route" not in page.text, "the check has already run"
     (link,) = (href for href in page.attribute_values("a", "href") if href.startswith("/list/plan#"))
-    assert "prove=1" in link, "on the phone it is the same plan"
+    assert "prove=1" in link, "a shared link gives the same plan"
 
 
 async def test_missing_solver_is_reported(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trips, "GUEST_SOLVER_S", 1)
     monkeypatch.setattr(shopping, "is_solver_available", lambda: False)
     page = parse_page(await post_list(shop, "/list/plan", **TRIP, prove="1"))
-    assert "Only a solver could prove that nothing is; this node has none." in page.text
+    assert "This site cannot check whether one exists." in page.text
 
 
 def test_budget_is_in_major_currency_units() -> None:
@@ -209,17 +209,17 @@ async def test_plan_link_reproduces_the_plan(shop: RunningNode) -> None:
     text, _, fields = link.partition("#")[2].partition("?")
     again = await post_list(shop, "/list/plan", list=text, **dict(parse_qsl(fields)))
     assert parse_page(again).text == page.text
-    assert "Bring your shopping list" in parse_page(await shop.get("/list/plan")).text, "a script sends the rest"
+    assert "Shop from a list" in parse_page(await shop.get("/list/plan")).text, "JavaScript submits the URL fragment"
 
 
 @pytest.mark.parametrize(
     ("field", "expected"),
     [
-        ({"near": "Atlantis"}, "No member says that it is in “Atlantis”"),
-        ({"leave": "soon"}, "like this: 2027"),
+        ({"near": "Atlantis"}, "No member is located in “Atlantis”"),
+        ({"leave": "soon"}, "in this form: 2027"),
         ({"stops": "few"}, "whole numbers"),
         ({"km": "0"}, "whole numbers"),
-        ({"text": " "}, "Write down what you need"),
+        ({"text": " "}, "Enter the items you need"),
     ],
 )
 async def test_invalid_trip_shows_form_error(shop: RunningNode, field: dict[str, str], expected: str) -> None:

@@ -65,16 +65,18 @@ async def test_any_node_serves_a_storefront_with_live_prices(mill: RunningNode) 
     member = await member_ids(mill)
     path = f"/shop/{member[CORNER]}/good-things"
     page = parse_page(await mill.get(path))
-    for expected in ("Found for you.", "Begin here.", "Wheat flour, 1 kg", "€1.60", "Stone ground", "sold by The Mill"):
+    for expected in ("Found for you.", "Begin here.", "Wheat flour, 1 kg", "€1.60", "Stone ground", "Sold by The Mill"):
         assert expected in page.text
-    assert "Or instead: " in page.text
-    assert "2 into the basket" in page.text
+    assert "Alternatives: " in page.text
+    assert "Add 2 to cart" in page.text
     assert "/look/ffee00.css" in page.attribute_values("link", "href")
-    assert "/votes" not in page.attribute_values("a", "href"), "the co-op's frame is not around it"
-    assert "1 article for “stone 1 kg”" in parse_page(await mill.get(f"{path}?q=stone+1+kg")).text
+    assert "/votes" not in page.attribute_values("a", "href"), "a storefront has no co-op navigation"
+    assert "1 result for “stone 1 kg”" in parse_page(await mill.get(f"{path}?q=stone+1+kg")).text
     assert path in parse_page(await mill.get(f"/members/{member[CORNER]}")).attribute_values("a", "href")
-    assert "no such shop" in parse_page(await mill.get(f"/shop/{member[CORNER]}/other"), 404).text
-    assert "no such shop" in parse_page(await mill.get("/shop/good-things"), 404).text, "it is another member's"
+    assert "Shop not found" in parse_page(await mill.get(f"/shop/{member[CORNER]}/other"), 404).text
+    assert "Shop not found" in parse_page(await mill.get("/shop/good-things"), 404).text, (
+        "the storefront belongs to another member"
+    )
 
 
 async def test_revoked_license_removes_products_immediately(mill: RunningNode) -> None:
@@ -90,7 +92,7 @@ async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
     via = hidden_fields(await guest.page(path))["via"]
     response = await guest.post("/basket", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
     assert path in (await guest.page(response.headers["Location"])).attribute_values("a", "href"), (
-        "the way back leads to it"
+        "the cart links back to the storefront"
     )
     await guest.add_to_cart((member[MILL], "w500", 1))
     assert (await guest.check_out()).status == 303
@@ -113,7 +115,7 @@ async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSessi
     opened = await member.post_form("/own/storefront", front_name="Mill Lane", front_text="Our street.")
     assert opened.headers["Location"] == "/shop/mill-lane"
     form = parse_page(await member.get(f"/own/shops/goods?member={corner}&sku=tin"))
-    assert "You get 10 % of the price" in form.text
+    assert "You earn 10 % of the price" in form.text
     item_form = {
         "member": corner,
         "sku": "tin",
@@ -168,7 +170,7 @@ async def test_storefront_logo_upload_and_removal(mill: RunningNode, member: Adm
     headers = {"Origin": mill.url, "Sec-Fetch-Site": "same-origin", "Cookie": member.cookie}
     assert (await mill.request("POST", "/own/shops/logo", data=form, headers=headers)).status == 303
     page = parse_page(await mill.get("/shop/mill-lane"))
-    assert "Ours" in page.text, "all else stays"
+    assert "Ours" in page.text, "the other fields are unchanged"
     (address,) = {src for src in page.attribute_values("img", "src") if "/logo?" in src}
     async with mill.client.get(mill.url + address) as response:
         assert (response.status, response.content_type) == (200, "image/webp")
@@ -181,25 +183,25 @@ async def test_seller_sees_license_requests(mill: RunningNode, member: AdminSess
     corner = bytes.fromhex((await member_ids(mill))[CORNER])
     request = LicenseRequestRow(mill.node.context.member_id, corner, bytes(16), "good-things", "Yours?", 1)
     await mill.node.write(lambda tables: tables.storefronts.save_license_request(request))
-    assert "1 member wants to show your goods" in parse_page(await member.get("/own")).text
+    assert "1 member wants to list your products" in parse_page(await member.get("/own")).text
     assert "Yours?" in parse_page(await member.get("/own/shops")).text
     assert (await member.post_form("/own/shops/licence", members=CORNER, commission="5")).status == 303
-    assert "wants to show your goods" not in parse_page(await member.get("/own")).text
+    assert "wants to list your products" not in parse_page(await member.get("/own")).text
 
 
 async def test_member_requests_a_license(mill: RunningNode, member: AdminSession) -> None:
     hardware = (await member_ids(mill))[HARDWARE]
     path = f"/own/shops/goods?member={hardware}&sku=soap"
-    assert "has to agree" in parse_page(await member.get(path)).text
+    assert "You need a license from" in parse_page(await member.get(path)).text
     request_form = {"member": hardware, "sku": "soap", "text": "For our readers"}
     assert (
-        "Open a storefront first"
+        "Create a storefront first"
         in parse_page(await member.post_form("/own/shops/licence/ask", **request_form), 400).text
     )
     await member.post_form("/own/storefront", front_name="Mill Lane")
     assert (await member.post_form("/own/shops/licence/ask", **request_form)).status == 303
-    assert "You have asked Bolts and More" in parse_page(await member.get(path)).text
-    assert "has not answered yet" in parse_page(await member.get("/own/shops")).text
+    assert "Your license request was sent to Bolts and More" in parse_page(await member.get(path)).text
+    assert "awaiting response" in parse_page(await member.get("/own/shops")).text
 
 
 async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSession) -> None:
@@ -212,12 +214,12 @@ async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSe
     }
     assert (await member.post_form(path, **license_form, countries="ch", tag="organic", name="Bakers")).status == 303
     text = parse_page(await member.get("/own/shops")).text
-    for expected in ("Bakers", "7.5 % for the storefront", "Food › Bread", "CH", "organic", "31 Dec 2099"):
+    for expected in ("Bakers", "7.5 % commission", "Food › Bread", "CH", "organic", "31 Dec 2099"):
         assert expected in text
     for field, sentence in (
-        ("commission", "is not a percentage"),
-        ("until", "Write the day"),
-        ("members", "Nobody is"),
+        ("commission", "is not a valid percentage"),
+        ("until", "Enter the date"),
+        ("members", "No member is named"),
     ):
         assert sentence in parse_page(await member.post_form(path, **license_form | {field: "xyz"}), 400).text
     assert (await member.post_form(f"{path}/revoke", name="Bakers")).status == 303

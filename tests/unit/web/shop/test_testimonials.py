@@ -23,7 +23,7 @@ async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
     ]
     async with running_node(MemberNode(net["anna"].context, net["anna"].lock)) as node:
         plain = parse_page(await node.get(f"/members/{anna}"))
-        assert "What buyers say" not in plain.text
+        assert "Testimonials" not in plain.text
         await node.publish(
             make_testimonial_record(
                 sign_testimonial(net, "bert", "anna", goal="Save", text=HOSTILE_TEXT, measures=measures, minutes=90)
@@ -35,9 +35,9 @@ async def test_published_testimonials_are_public(net: InMemoryCoop) -> None:
             make_testimonial_record(sign_testimonial(net, "bert", "anna", by="anna", goal="Forged")),
         )
         page = parse_page(await node.get(f"/members/{anna}"))
-        for text in ("What buyers say", "Hours of help: 2", "5,200.5 → 2,500 kWh", "(agreed: 2,600)", "not measured"):
+        for text in ("Testimonials", "Support hours: 2", "5,200.5 → 2,500 kWh", "(target: 2,600)", "not measured"):
             assert text in page.text
-        assert ("A guest of bert" in page.text, "Forged" in page.text, "script" in page.text) == (True, False, True)
+        assert ("Guest via bert" in page.text, "Forged" in page.text, "script" in page.text) == (True, False, True)
         member = await node.json(f"/api/v1/members/{anna}")
         assert (len(member["references"]), member["help_minutes"]) == (3, 120)
         proof = f"/api/v1/proof/reference/{anna}/{member['references'][0]['key']}"
@@ -56,11 +56,11 @@ async def test_member_publishes_and_hides_testimonials(net: InMemoryCoop) -> Non
     solar = scenario.net["solar"]
     async with running_node(MemberNode(solar.context, solar.lock)) as node:
         member = await log_in_admin(node)
-        assert "Show to everybody" in parse_page(await member.get("/own/profile")).text
+        assert "Publish" in parse_page(await member.get("/own/profile")).text
         response = await member.post_form("/own/references", key=key)
         assert (response.status, response.headers["Location"]) == (303, "/own/profile?done=saved")
-        assert "everybody reads it" in parse_page(await member.get("/own/profile")).text
+        assert "Published" in parse_page(await member.get("/own/profile")).text
         assert (await member.post_form("/own/references/hide", key=key)).status == 303
-        assert "Show to everybody" in parse_page(await member.get("/own/profile")).text
+        assert "Publish" in parse_page(await member.get("/own/profile")).text
         assert (await member.post_form("/own/references", key="00")).status == 404
     scenario.net["bakery"].close()

@@ -41,7 +41,7 @@ def workers_only(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make searches fail in the main process, so that only workers can serve them."""
 
     def answer(*_: object) -> None:
-        raise AssertionError("the node has answered itself")
+        raise AssertionError("the main process served the search")
 
     monkeypatch.setattr(SearchService, "search", answer)
 

@@ -94,18 +94,18 @@ async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: 
             await node.publish(listing_record("b", "Sledge hammer"))
             while await count_products("q=hammer") < 2:
                 pass
-            assert (await fetch("/members"))[0] == 200, "the node has answered"
+            assert (await fetch("/members"))[0] == 200, "proxied to the node"
 
             postgres.get_server().stop()
-            while await fetch("/readyz") != (503, "The PostgreSQL database of the node does not answer.\n"):
+            while await fetch("/readyz") != (503, "The node's PostgreSQL database is not responding.\n"):
                 pass
             postgres.get_server().start()
             while await fetch("/readyz") != (200, "ready\n"):
                 pass
             assert await count_products("q=hammer") == 2
-        assert await count_products("q=hammer") == 2, "the node has stopped, and buyers are answered"
+        assert await count_products("q=hammer") == 2, "search still works after the node has stopped"
         status, text = await fetch("/api/v1/members")
-        assert (status, "the shop's own node is away" in text) == (503, True)
+        assert (status, "temporarily unavailable, but you can still search" in text) == (503, True)
 
 
 async def test_worker_reports_startup_errors(tmp_path: Path, anna: MemberNode) -> None:
@@ -117,14 +117,12 @@ async def test_worker_reports_startup_errors(tmp_path: Path, anna: MemberNode) -
             RemoteWorker(folder, NodeConfig(store=address), "")
         return str(caught.value)
 
-    assert "There is no node in this PostgreSQL database" in startup_error(
-        postgres.get_server().url(tmp_path / "empty")
-    )
-    assert "has left no word for workers. Start it once" in startup_error(store)
-    assert "does not answer" in startup_error("postgresql://coopnode@127.0.0.1:9/hub")
+    assert "This PostgreSQL database contains no node" in startup_error(postgres.get_server().url(tmp_path / "empty"))
+    assert "has not published its worker settings to this database" in startup_error(store)
+    assert "is not responding" in startup_error("postgresql://coopnode@127.0.0.1:9/hub")
     newer = "INSERT INTO _sqlite_migrations (migration_set, name, applied_at) VALUES ('coopnode', 'm999', '2099')"
     anna.core.database.write(lambda tables: tables.connection.execute(newer))
-    assert "of a newer version of coopnode than this one" in startup_error(store)
+    assert "uses a newer version of coopnode than this one" in startup_error(store)
 
 
 async def test_worker_enforces_connection_limits(
@@ -138,7 +136,7 @@ async def test_worker_enforces_connection_limits(
         streams = [await asyncio.open_connection(*url.removeprefix("http://").split(":")) for _ in range(2)]
         ends = [asyncio.create_task(reader.read()) for reader, _ in streams]
         ended, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
-        assert len(ended) == 1, "one connection too many"
+        assert len(ended) == 1, "one connection exceeds the limit"
         for _, writer in streams:
             writer.close()
         await asyncio.gather(*ends, return_exceptions=True)

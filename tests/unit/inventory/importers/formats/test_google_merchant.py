@@ -94,6 +94,6 @@ def test_invalid_item_is_reported_with_position(tmp_path: Path) -> None:
         tmp_path, "feed.xml", feed + "<g:id>A</g:id><title>a</title><g:price>cheap</g:price></item></channel></rss>"
     )
     assert list(read_listings(path)) == [
-        BadRow(1, "has no sku (article number)", 2),
+        BadRow(1, "has no SKU", 2),
         BadRow(2, "'cheap' is not a price", 3),
     ]

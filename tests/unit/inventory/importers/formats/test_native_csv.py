@@ -136,7 +136,7 @@ def test_adjacent_location_rows_form_one_listing(tmp_path: Path) -> None:
         ),
         ImportedListing("B", {"title": "b"}, (ImportedStockLevel("yard", quantity_milli=3000),)),
     ]
-    assert outcomes[2:] == [BadRow(5, "the sku 'A' of row 5 is already that of row 2")]
+    assert outcomes[2:] == [BadRow(5, "SKU 'A' in row 5 is already used in row 2")]
 
 
 def test_price_uses_exponent_of_row_currency(tmp_path: Path) -> None:
@@ -152,20 +152,20 @@ def test_price_uses_exponent_of_row_currency(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("cells", "message"),
     [
-        (",b,1,EUR,1,", "has no sku"),
+        (",b,1,EUR,1,", "has no SKU"),
         ("A,,1,EUR,1,", "has no title"),
         ("A,b,-1,EUR,1,", "price: '-1' is negative"),
         ("A,b,free,EUR,1,", "price: 'free' is not a price"),
-        ("A,b,1.005,EUR,1,", "price: .*can be read as"),
-        ("A,b,99999999999999999999,EUR,1,", "price: .*more than a price may be"),
-        ("A,b,1.5,JPY,1,", "price: .*more than 0 decimals"),
+        ("A,b,1.005,EUR,1,", "price: .*is ambiguous"),
+        ("A,b,99999999999999999999,EUR,1,", "price: .*exceeds the maximum price"),
+        ("A,b,1.5,JPY,1,", "price: .*too many decimals: JPY allows 0"),
         ("A,b,1,euros,1,", "currency: 'EUROS' is not a currency code"),
         ("A,b,1 USD,EUR,1,", "price: .*not a price in EUR"),
         ("A,b,1,EUR,--1,", "quantity: '-1' is negative"),
         ("A,b,1,EUR,lots,", "quantity: 'lots' is not a number"),
         ("A,b,1,EUR,0.0001,", "quantity: .*more than three decimals"),
-        ("A,b,1,EUR,1,123", "gtin: '123' is not a GTIN"),
-        (f"{'A' * 65},b,1,EUR,1,", "a sku has 1 to 64 bytes"),
+        ("A,b,1,EUR,1,123", "gtin: '123' is not a valid GTIN"),
+        (f"{'A' * 65},b,1,EUR,1,", "a SKU must be 1 to 64 bytes"),
         (f"A,{'x' * 501},1,EUR,1,", "the title is 501 bytes long"),
         ("A,bell \x07,1,EUR,1,", "control character"),
     ],
@@ -196,7 +196,7 @@ def test_results_keep_file_order(tmp_path: Path) -> None:
 
 
 def test_two_columns_for_one_field_are_rejected(tmp_path: Path) -> None:
-    with pytest.raises(UnreadableFileError, match="two columns for the quantity, 'menge' and 'bestand'"):
+    with pytest.raises(UnreadableFileError, match="two columns for the quantity: 'menge' and 'bestand'"):
         import_csv(tmp_path, "sku;title;Menge;Bestand\nA;b;1;2\n")
 
 
@@ -209,11 +209,11 @@ def test_quantity_only_table_updates_stock(tmp_path: Path) -> None:
     outcomes = read_listings(write_file(tmp_path, "stock.csv", "sku,in stock\nA,yes\n,no\nB,\nC,perhaps\n"))
     assert list(outcomes) == [
         ImportedStockUpdate("A", (ImportedStockLevel(available=True),)),
-        BadRow(3, "has no sku (article number)"),
-        BadRow(5, "in stock: 'perhaps' is neither yes nor no"),
+        BadRow(3, "has no SKU"),
+        BadRow(5, "in stock: 'perhaps' is not a valid yes/no value"),
     ]
     with pytest.raises(
-        UnreadableFileError, match="no header row that is known"
+        UnreadableFileError, match="no recognized header row"
     ):  # Importing only quantities would drop the prices.
         import_csv(tmp_path, "Article;Référence;Prix TTC;Quantité\nPain;P1;3,50;7\n")
 
@@ -226,11 +226,11 @@ def test_spreadsheet_artifacts_and_totals_row_are_handled(tmp_path: Path) -> Non
     assert outcomes[0].sku == "00123"
     assert "was rounded by a spreadsheet" in str(outcomes[1])
     assert isinstance(outcomes[2], SkippedRow)
-    assert "has no sku" in str(outcomes[3])
+    assert "has no SKU" in str(outcomes[3])
 
 
 def test_probable_price_column_is_not_silently_skipped(tmp_path: Path) -> None:
-    with pytest.raises(UnreadableFileError, match="the column 'Start price' may be the price"):
+    with pytest.raises(UnreadableFileError, match="Column 'Start price' in stock.csv may be the price"):
         import_csv(tmp_path, "sku,title,Start price\nA,Bread,1.00\n")
     (bread,) = import_csv(tmp_path, "sku,title,Price list\nA,Bread,summer\n")  # The values are not prices.
     assert isinstance(bread, ImportedListing)

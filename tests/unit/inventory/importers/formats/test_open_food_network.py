@@ -55,4 +55,4 @@ def test_units_are_converted(tmp_path: Path, size: str, unit: str, milli: int) -
 
 def test_unknown_unit_is_an_invalid_row(tmp_path: Path) -> None:
     (outcome,) = read_listings(write_file(tmp_path, "list.csv", f"{HEADER}P,S,N,1,barrel,1,1\n"))
-    assert outcome == BadRow(2, "'barrel' is not a unit of Open Food Network: write g, kg, T, mL, L, kL, lb or oz")
+    assert outcome == BadRow(2, "'barrel' is not an Open Food Network unit: use g, kg, T, mL, L, kL, lb or oz")

@@ -119,19 +119,19 @@ def test_extra_table_in_zip_is_rejected(tmp_path: Path, duplicate: str) -> None:
         for name in original.namelist():
             archive.writestr(name, original.read(name))
         archive.writestr(f"more-{duplicate}", original.read(duplicate))
-    with pytest.raises(UnreadableFileError, match="one table of products in it and one of their variants"):
+    with pytest.raises(UnreadableFileError, match="one product table and one variant table"):
         read_listings(path)
 
 
 def test_header_parsing_is_linear_in_length(tmp_path: Path) -> None:
     """Quadratic time would take days."""
-    with pytest.raises(UnreadableFileError, match="no header row"):
+    with pytest.raises(UnreadableFileError, match="no recognized header row"):
         read_listings(write_file(tmp_path, "a.csv", "(" * 1_000_000 + ";b\n1;2\n"))
 
 
 def test_variant_table_alone_is_rejected(tmp_path: Path) -> None:
     content = "Product ID*;Attribute (Name:Type:Position)*;Value (Value:Position)*;Quantity\n1;Size:select:0;M:0;2\n"
-    with pytest.raises(UnreadableFileError, match="into one ZIP together with the table of products"):
+    with pytest.raises(UnreadableFileError, match="in a ZIP file together with the product table"):
         list(read_listings(write_file(tmp_path, "combinations.csv", content)))
 
 
@@ -149,7 +149,7 @@ def test_variants_in_product_rows_are_imported(tmp_path: Path) -> None:
     assert first.listing["attributes"] == {"Taille": "EU 65E | FR 80E"}
     assert isinstance(second, ImportedListing)
     assert second.listing["attributes"] == {"Taille": "M", "Couleur": "Bleu"}
-    assert "not have as many values" in str(invalid)
+    assert "does not match the number of attributes" in str(invalid)
 
 
 @pytest.mark.parametrize(

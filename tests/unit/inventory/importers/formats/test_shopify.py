@@ -172,7 +172,7 @@ def test_skipped_product_has_reason(tmp_path: Path, cells: dict[str, str], messa
         ({"price": "-1"}, "negative"),
         ({"price": "8,5,0"}, "not a number"),
         ({"tracker": "shopify", "quantity": "some"}, "not a number"),
-        ({"sku": "x" * 65}, "a sku has 1 to 64 bytes"),
+        ({"sku": "x" * 65}, "a SKU must be 1 to 64 bytes"),
         ({"title": "x" * 501}, "501 bytes long"),
     ],
 )
@@ -187,7 +187,7 @@ def test_duplicate_variant_sku_error_names_both_rows(tmp_path: Path) -> None:
     outcomes = import_rows(
         tmp_path, product_row(v1="Red", sku="B"), {"handle": "bell", "v1": "Blue", "price": "1", "sku": "B"}
     )
-    assert outcomes[1] == BadRow(3, "the sku 'B' of row 3 is already that of row 2")
+    assert outcomes[1] == BadRow(3, "SKU 'B' in row 3 is already used in row 2")
 
 
 def test_numeric_google_category_falls_back_to_type(tmp_path: Path) -> None:
@@ -196,9 +196,7 @@ def test_numeric_google_category_falls_back_to_type(tmp_path: Path) -> None:
     assert imported.listing["category"] == ["Bells"]
 
 
-@pytest.mark.skipif(
-    not SAMPLE_FILE.exists(), reason="shared: the Shopify sample products are not beside the repository"
-)
+@pytest.mark.skipif(not SAMPLE_FILE.exists(), reason="shared: Shopify sample products are not available")
 def test_shopify_sample_products() -> None:
     outcomes = list(read_listings(SAMPLE_FILE, currency="USD"))
     products = {outcome.sku: outcome for outcome in outcomes if isinstance(outcome, ImportedListing)}

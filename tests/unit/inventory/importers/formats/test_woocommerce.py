@@ -197,9 +197,7 @@ def test_invalid_row_is_reported(tmp_path: Path, cells: dict[str, str], message:
     assert message in bad.cause
 
 
-@pytest.mark.skipif(
-    not SAMPLE_FILE.exists(), reason="shared: the WooCommerce sample products are not beside the repository"
-)
+@pytest.mark.skipif(not SAMPLE_FILE.exists(), reason="shared: WooCommerce sample products are not available")
 def test_woocommerce_sample_products() -> None:
     outcomes = list(read_listings(SAMPLE_FILE))
     products = {outcome.sku: outcome for outcome in outcomes if isinstance(outcome, ImportedListing)}
@@ -207,8 +205,8 @@ def test_woocommerce_sample_products() -> None:
     assert [(outcome.row, outcome.cause) for outcome in outcomes if isinstance(outcome, SkippedRow)] == [
         (2, "a variable product is sold through its variations"),
         (3, "a variable product is sold through its variations"),
-        (9, "hidden from the shop's own catalogue"),
-        (17, "a grouped product: its parts are listed by themselves"),
+        (9, "hidden from the shop's catalog"),
+        (17, "a grouped product: its parts are listed separately"),
         (18, "an external product: another shop sells it"),
     ]
     image_base_url = "https://classiccommerce.cc/wp-content/downloads/sample-data-images/"

@@ -235,36 +235,28 @@ def with_result(action: Action, **changes: Any) -> Action:
 
 
 INVALID_COUNTS: list[tuple[str, CountMutation, RejectionReason]] = [
-    ("another poll", lambda harness, poll, action: {**action, "poll": derive_bytes("poll")}, RejectionReason.BAD_ACT),
-    ("another moment", lambda harness, poll, action: {**action, "moment": 1}, RejectionReason.BAD_ACT),
-    ("too few bits", lambda harness, poll, action: {**action, "voted": b""}, RejectionReason.WRONG_SHAPE),
+    ("unknown poll", lambda harness, poll, action: {**action, "poll": derive_bytes("poll")}, RejectionReason.BAD_ACT),
+    ("wrong moment", lambda harness, poll, action: {**action, "moment": 1}, RejectionReason.BAD_ACT),
+    ("bitmap too short", lambda harness, poll, action: {**action, "voted": b""}, RejectionReason.WRONG_SHAPE),
     (
-        "too many bits",
+        "bitmap too long",
         lambda harness, poll, action: {**action, "voted": action["voted"] + b"\0"},
         RejectionReason.WRONG_SHAPE,
     ),
-    ("a bit for nobody", lambda harness, poll, action: {**action, "voted": b"\xf0"}, RejectionReason.WRONG_SHAPE),
+    ("bit beyond electorate", lambda harness, poll, action: {**action, "voted": b"\xf0"}, RejectionReason.WRONG_SHAPE),
     ("more voters than bits", lambda harness, poll, action: with_result(action, voters=4), RejectionReason.WRONG_COUNT),
     (
-        "others have voted",
+        "wrong voters",
         lambda harness, poll, action: {
             **harness.make_count_action(poll, harness.make_ballots(poll, "yn")),
             "voted": b"\xa0",
         },
         RejectionReason.WRONG_COUNT,
     ),
-    (
-        "a motion that is not carried",
-        lambda harness, poll, action: with_result(action, carried=False),
-        RejectionReason.WRONG_COUNT,
-    ),
-    (
-        "an impossible choice",
-        lambda harness, poll, action: with_result(action, chosen=[7]),
-        RejectionReason.WRONG_COUNT,
-    ),
-    ("a field too many", lambda harness, poll, action: {**action, "more": 1}, RejectionReason.WRONG_SHAPE),
-    ("no lists", lambda harness, poll, action: {**action, "lists": []}, RejectionReason.OUT_OF_RANGE),
+    ("wrong outcome", lambda harness, poll, action: with_result(action, carried=False), RejectionReason.WRONG_COUNT),
+    ("impossible choice", lambda harness, poll, action: with_result(action, chosen=[7]), RejectionReason.WRONG_COUNT),
+    ("unknown field", lambda harness, poll, action: {**action, "more": 1}, RejectionReason.WRONG_SHAPE),
+    ("no ballot lists", lambda harness, poll, action: {**action, "lists": []}, RejectionReason.OUT_OF_RANGE),
 ]
 
 
@@ -353,7 +345,9 @@ def test_local_tally_skips_ballots_that_would_not_count() -> None:
     ]
     assert voting.tally_provisional(poll, ballots, harness.state).count.voters == 2
     harness.commit_block({"act": "key", "member": old.member_id, "log": [to_wire(new.identity.current)]})
-    assert voting.tally_provisional(poll, ballots, harness.state).is_passed, "the old key's ballot has fallen"
+    assert voting.tally_provisional(poll, ballots, harness.state).is_passed, (
+        "the ballot signed with the old key no longer counts"
+    )
     assert (
         voting.tally_provisional(poll, [*ballots, harness.make_ballot(poll, new, "no")], harness.state).count.voters
         == 2

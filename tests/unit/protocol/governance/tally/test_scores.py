@@ -50,10 +50,10 @@ def test_score_elects_highest_totals() -> None:
 @pytest.mark.parametrize(
     ("ballots", "lots", "chosen", "why"),
     [
-        ([[5, 3], [5, 3], [0, 4]], [1, 0], 0, "equal sums, but two of three score the first higher"),
-        ([[5, 4], [3, 4]], [1, 0], 0, "one ballot each, but only the first has a 5"),
-        ([[4, 3], [3, 4]], [1, 0], 1, "nothing tells them apart but the lot"),
-        ([[0, 3, 2], [4, 0, 2], [0, 1, 0]], [2, 1, 0], 1, "of three equals, the one that beats the others most often"),
+        ([[5, 3], [5, 3], [0, 4]], [1, 0], 0, "equal totals, but two of three ballots prefer the first"),
+        ([[5, 4], [3, 4]], [1, 0], 0, "one preference each, but only the first has a 5"),
+        ([[4, 3], [3, 4]], [1, 0], 1, "complete tie, broken by lot"),
+        ([[0, 3, 2], [4, 0, 2], [0, 1, 0]], [2, 1, 0], 1, "three-way tie, won by the most pairwise wins"),
     ],
 )
 def test_score_tie_breaks(ballots: list[Any], lots: list[int], chosen: int, why: str) -> None:
@@ -105,9 +105,9 @@ def test_star_runoff_can_overturn_score_leader() -> None:
 @pytest.mark.parametrize(
     ("ballots", "lots", "chosen", "why"),
     [
-        ([[5, 3], [3, 4]], [1, 0], 0, "one ballot each, but the first has the higher sum"),
-        ([[5, 4], [3, 4]], [1, 0], 0, "the sums are equal as well, but only the first has a 5"),
-        ([[4, 3], [3, 4]], [1, 0], 1, "nothing tells them apart but the lot"),
+        ([[5, 3], [3, 4]], [1, 0], 0, "one preference each, but the first has the higher total"),
+        ([[5, 4], [3, 4]], [1, 0], 0, "equal totals too, but only the first has a 5"),
+        ([[4, 3], [3, 4]], [1, 0], 1, "complete tie, broken by lot"),
     ],
 )
 def test_star_runoff_tie_breaks(ballots: list[Any], lots: list[int], chosen: int, why: str) -> None:
