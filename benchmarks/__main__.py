@@ -116,7 +116,7 @@ def build_suites(
         "reconnect": lambda: benchmark_reconnect(heads),
         "live": benchmark_propagation,
         "orders": benchmark_orders,
-        "purse": lambda: benchmark_treasury(large_count),
+        "treasury": lambda: benchmark_treasury(large_count),
         "minutes": lambda: benchmark_governance(years),
         "overquota": benchmark_quota_flood,
         "verification": microbenchmarks.benchmark_head_verification,

@@ -49,7 +49,7 @@ def populate_hub(path: Path, count: int, members: int = MAX_FOUNDERS) -> None:
         }
         deltas[STOCK] = {
             (stock_key := records.make_stock_key(sku.decode())): records.encode_record(
-                STOCK, stock_key, {"said_ms": 1, "quantity_milli": 1_000 * rng.randrange(3)}
+                STOCK, stock_key, {"updated_at_ms": 1, "quantity_milli": 1_000 * rng.randrange(3)}
             )
             for sku in deltas[LISTING]
         }

@@ -201,7 +201,9 @@ def create_nodes(base: Path, count: int) -> None:
     )
     values = (value.replace(gtin, _make_gtin(number)) for number, (value, gtin) in enumerate(cycle(texts)))
     stock_records = [
-        records.encode_record(STOCK, records.make_stock_key("A"), {"said_ms": 1, "quantity_milli": quantity * 1_000})
+        records.encode_record(
+            STOCK, records.make_stock_key("A"), {"updated_at_ms": 1, "quantity_milli": quantity * 1_000}
+        )
         for quantity in range(3)
     ]
     sellers = [keys[0], *keys[2:]]

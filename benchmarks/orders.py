@@ -24,7 +24,7 @@ CONCURRENCY = 16
 """Number of concurrent commands, each standing for one buyer."""
 TIMEOUT_S = 600.0
 FLOUR_LISTING = {"title": "Flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700}
-PRICE_LIMIT = {"most_minor": 10_000, "currency": "EUR"}
+PRICE_LIMIT = {"max_minor": 10_000, "currency": "EUR"}
 MESSAGE_BYTES = 500
 EVENT_TIMES_SQL = "SELECT at_ms FROM letter WHERE thread = ? ORDER BY id"
 """Selects when the request, quote, order and acceptance were written or received."""

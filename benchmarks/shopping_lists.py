@@ -105,7 +105,7 @@ def _generate_catalog(
             listing = {**product.listing, "price_minor": price, "currency": "EUR"}
             collections[LISTING][key] = records.encode_record(LISTING, key, listing)
             stock_key = records.make_stock_key(product.sku)
-            stock = {"said_ms": 1, "quantity_milli": 1_000 * rng.randrange(12)}
+            stock = {"updated_at_ms": 1, "quantity_milli": 1_000 * rng.randrange(12)}
             collections[STOCK][stock_key] = records.encode_record(STOCK, stock_key, stock)
     location = {"lat_e7": rng.randrange(469_000_000, 472_000_000), "lon_e7": rng.randrange(81_000_000, 85_000_000)}
     profile = {"name": f"Shop {number}", "place": location, "opening_hours": "Mo-Sa 08:00-18:30"}

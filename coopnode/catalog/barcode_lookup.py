@@ -16,7 +16,7 @@ from coopnode.common.schemas import Json
 from coopnode.protocol.catalog.records import is_valid_gtin
 from coopnode.storage import Transaction
 
-SUGGESTED_FIELDS = ("title", "brand", "mpn", "category", "unit", "pack_milli", "weight_g", "picture_urls")
+SUGGESTED_FIELDS = ("title", "brand", "mpn", "category", "unit", "pack_milli", "weight_g", "image_urls")
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +29,7 @@ class BarcodeLookupResult:
     sellers: tuple[str, ...] = ()
     """Names of the members that sell the product."""
     image_listing: Json | None = None
-    """The listing that the suggested `picture_urls` come from."""
+    """The listing that the suggested `image_urls` come from."""
 
     def to_json(self) -> Json:
         """Return the result as JSON for the command line."""
@@ -62,7 +62,7 @@ def look_up_barcode(
         if (value := _pick_majority_value([listing.get(name) for listing in matches])) is not None
     }
     image_listing = next(
-        (listing for listing in matches if listing.get("picture_urls") == fields.get("picture_urls", "")), None
+        (listing for listing in matches if listing.get("image_urls") == fields.get("image_urls", "")), None
     )
     return BarcodeLookupResult(
         digits, fields, tuple(dict.fromkeys(listing["member_name"] for listing in matches)), image_listing

@@ -29,7 +29,7 @@ class CatalogChangeKind(StrEnum):
 
     LISTING = "listing"
     """A listing or its stock changed."""
-    CATALOG = "catalogue"
+    CATALOG = "catalog"
     """Too much of a member's catalog changed to report listings individually."""
     BLOCK = "page"
     """A new block was finalized."""

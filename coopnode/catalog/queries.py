@@ -48,8 +48,8 @@ LISTING_FIELDS = (
     "tax_included",
     "price_steps",
     "url",
-    "picture_urls",
-    "pictures",
+    "image_urls",
+    "images",
 )
 """Listing fields that are returned unchanged. Price and currency are combined into `price`."""
 PROFILE_FIELDS = ("name", "text", "address", "country", "place", "phone", "email", "url", "languages", "opening_hours")
@@ -223,7 +223,7 @@ class CatalogReader:
         return self._add_ages(self._format_listing(head, sku, listing_record, stock_record))
 
     def _add_ages(self, listing: Json) -> Json:
-        stock = [entry | {"age_s": self._compute_age_s(entry["said_ms"])} for entry in listing["stock"]]
+        stock = [entry | {"age_s": self._compute_age_s(entry["updated_at_ms"])} for entry in listing["stock"]]
         return listing | {"stock": stock, "age_s": self._compute_age_s(listing["as_of_ms"])}
 
     def list_members(self, limit: int | None = None, offset: int = 0) -> list[Json]:
@@ -377,8 +377,8 @@ class CatalogReader:
 def _select_fields(record: Mapping[str, Any], names: Iterable[str]) -> Json:
     """Return the named fields, with image hashes in hex."""
     selected = {name: record[name] for name in names if name in record}
-    if "pictures" in selected:
-        selected["pictures"] = [digest.hex() for digest in selected["pictures"]]
+    if "images" in selected:
+        selected["images"] = [digest.hex() for digest in selected["images"]]
     return selected
 
 
@@ -407,7 +407,7 @@ def _format_stock(stock: Json, head: SignedHead) -> Json:
         "quantity": None if quantity is None else format_milli(quantity),
         "available": stock["available"] if quantity is None else quantity > 0,
         # Cap at the head's timestamp; a future date would otherwise look fresh indefinitely.
-        "said_ms": min(stock["said_ms"], head.signed_at_ms),
+        "updated_at_ms": min(stock["updated_at_ms"], head.signed_at_ms),
     }
 
 

@@ -76,7 +76,7 @@ class StockSchema(ApiResponse, frozen=True, kw_only=True):
     quantity_milli: Annotated[int | None, describe_field("In thousandths; null if not tracked.")]
     quantity: Annotated[str | None, describe_field("Formatted for display: 12, 2.5.")]
     available: bool
-    said_ms: TimestampMs
+    updated_at_ms: TimestampMs
     age_s: AgeSeconds
 
 
@@ -121,8 +121,8 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     ] = ()
     language: Annotated[str, describe_field("Language of the title and description (BCP 47).")] = ""
     url: Annotated[str, describe_field("Product page on the seller's website.")] = ""
-    picture_urls: tuple[str, ...] = ()
-    pictures: Annotated[tuple[HexHash, ...], describe_field("SHA-256 hashes of the images.")] = ()
+    image_urls: tuple[str, ...] = ()
+    images: Annotated[tuple[HexHash, ...], describe_field("SHA-256 hashes of the images.")] = ()
     proof: Annotated[str, describe_field("With proof=1: the response of /api/v1/proof/listing, base64-encoded.")] = ""
     proved: Annotated[bool, describe_field("For upstream results: verified against a head signed by the seller.")] = (
         False
@@ -248,7 +248,7 @@ class RfqSchema(ApiResponse, frozen=True, kw_only=True):
     title: str
     text: str
     amount: Annotated[str, describe_field("Formatted for display: 200 kg. Empty if unspecified.")]
-    said_ms: TimestampMs
+    updated_at_ms: TimestampMs
     age_s: AgeSeconds
     until_ms: Annotated[int | None, describe_field("Expiry time.")]
     kind: Annotated[str, describe_field("help: requests help. offer: offers help. Empty: goods or services.")]
@@ -268,7 +268,7 @@ class ThrottledMemberSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: Annotated[MemberId | None, describe_field("Null for all non-members together.")]
     name: str
-    what: Literal["heads", "statements", "catalogue"]
+    what: Literal["heads", "statements", "catalog"]
     until_ms: Annotated[int | None, describe_field("Earliest end of throttling; null means until the catalog shrinks.")]
     text: str
 
@@ -325,9 +325,9 @@ class ChangeEventSchema(ApiResponse, frozen=True, kw_only=True):
     """Identifies a resource that changed. Fetch the resource for its new content."""
 
     what: Annotated[
-        Literal["listing", "catalogue", "page", "vote", "missed"],
+        Literal["listing", "catalog", "page", "vote", "missed"],
         describe_field(
-            "listing: a listing or its stock. catalogue: a bulk change to a member's catalog. page: a new "
+            "listing: a listing or its stock. catalog: a bulk change to a member's catalog. page: a new "
             "finalized block. vote: a poll opened. missed: the cursor is older than the retained history."
         ),
     ]

@@ -177,8 +177,7 @@ def format_sync_progress(done: int, total: int, status: dict[str, Any]) -> str:
         return f"{status['answered']} of {pluralize(status['asked'], 'node')} have responded."
     totals = status["totals"]
     return (
-        f"{pluralize(totals['streams'], 'catalogue')}: "
-        f"{_format_transfer(done, total, status['bytes_in'], None, totals)}"
+        f"{pluralize(totals['streams'], 'catalog')}: {_format_transfer(done, total, status['bytes_in'], None, totals)}"
     )
 
 
@@ -195,7 +194,7 @@ def print_sync_status(response: dict[str, Any]) -> None:
         else:
             print_line(f"Waiting to fetch {name}: {pluralize(entry['missing'], 'record')} missing.")
     if len(rows) > MAX_SYNC_LINES:
-        print_line(f"And {pluralize(len(rows) - MAX_SYNC_LINES, 'more catalogue')}.")
+        print_line(f"And {pluralize(len(rows) - MAX_SYNC_LINES, 'more catalog')}.")
     if len(rows) > 1:
         totals = response["totals"]
         done = max(0, totals["records"] - totals["missing"])

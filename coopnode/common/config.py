@@ -86,11 +86,11 @@ class NodeConfig:
     """PostgreSQL URL ("postgresql://..."). If empty, SQLite in the data directory is used."""
     workers: int = 0
     """Number of additional worker processes that serve buyers."""
-    pictures: bool = True
+    images: bool = True
     """Fetch and display product images."""
-    most_pictures_mb: int = 256
+    max_images_mb: int = 256
     """Disk quota for other members' images; 0 disables the cache."""
-    most_own_pictures_mb: int = 0
+    max_own_images_mb: int = 0
     """Disk quota for this member's images; 0 for no limit."""
     requests_a_minute: int = 3_000
     """Rate limit per client; 0 for no limit."""
@@ -102,9 +102,9 @@ class NodeConfig:
     """Maximum guest checkouts per hour; 0 disables guest checkout."""
     guest_days: int = 30
     """Days after completion until a guest's order is deleted."""
-    most_listings: int = 0
+    max_listings: int = 0
     """Maximum number of this member's listings; 0 for the co-op's limit."""
-    most_disk_mb: int = 0
+    max_disk_mb: int = 0
     """Disk usage at which the node stops accepting data; 0 for no limit."""
 
     sellers_url: str = ""
@@ -221,7 +221,7 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
         )
     if config.smtp_server and not config.email:
         raise NodeError(f"{_describe_source(path, 'smtp_server')} requires 'email' to be set.")
-    for name in ("most_listings", "most_disk_mb", "most_pictures_mb", "most_own_pictures_mb"):
+    for name in ("max_listings", "max_disk_mb", "max_images_mb", "max_own_images_mb"):
         if getattr(config, name) < 0:
             raise NodeError(f"{_describe_source(path, name)} must be 0 or more, not {getattr(config, name)}.")
     _validate_monitoring(path, config)

@@ -48,7 +48,7 @@ class DataDirectory:
         self.config = path / "config.toml"
         self.high_water = path / "high-water.json"
         self.index = path / "index"
-        self.images = path / "pictures"
+        self.images = path / "images"
         self.columns = path / "columns.json"
         self.runtime_file = path / "control.json"
         self.database_copy = path / "copied.db"

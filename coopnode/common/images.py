@@ -52,7 +52,7 @@ def resize_image(data: bytes, max_side_px: int) -> bytes:
 
 def get_image_source(listing: Mapping[str, Any]) -> str | None:
     """Return the hash or URL of a listing's first image, or None."""
-    return next(iter([*listing.get("pictures", ()), *listing.get("picture_urls", ())]), None)
+    return next(iter([*listing.get("images", ()), *listing.get("image_urls", ())]), None)
 
 
 def get_image_version(listing: Mapping[str, Any]) -> str:

@@ -34,7 +34,7 @@ def publish_records(
 
 def check_listing_quota(tx: Transaction, context: NodeContext) -> None:
     """Raise InvalidInputError if pending changes add listings beyond the quota. Reductions always pass."""
-    if not context.config.most_listings:
+    if not context.config.max_listings:
         return
     stream = StreamId(context.member_id, STREAM_PUBLIC)
     stream_state = tx.catalogs.get_stream(stream)
@@ -48,16 +48,16 @@ def check_listing_quota(tx: Transaction, context: NodeContext) -> None:
         if collection == LISTING:
             for key, value in changes.items():
                 added_count += (value is not None) - (tx.catalogs.get(stream, collection, key) is not None)
-    if added_count > 0 and listing_count + added_count > context.config.most_listings:
+    if added_count > 0 and listing_count + added_count > context.config.max_listings:
         raise InvalidInputError(
             f"This would bring you to {listing_count + added_count} products, but your host allows "
-            f"{context.config.most_listings}. Ask your host for a higher limit, or list fewer products."
+            f"{context.config.max_listings}. Ask your host for a higher limit, or list fewer products."
         )
 
 
 def check_disk_quota(context: NodeContext) -> None:
     """Raise NodeError if the node exceeds the disk quota set by its host."""
-    max_mb = context.config.most_disk_mb
+    max_mb = context.config.max_disk_mb
     if max_mb and context.data_dir.get_used_bytes() > max_mb * 1_000_000:
         raise NodeError(
             "Your shop has used up its storage space. Remove something, or ask your host for more.",

@@ -89,7 +89,7 @@ def serialize_brands(tx: Transaction, context: NodeContext, catalog: CatalogRead
             **_serialize_identity(coop_brand),
             "text": coop_brand.fields.get("text", ""),
             "guide": coop_brand.fields.get("guide", ""),
-            "licences": [
+            "licenses": [
                 {
                     "member": member,
                     "member_name": catalog.get_member_name(bytes.fromhex(member)),

@@ -26,7 +26,7 @@ class MarkupKind(StrEnum):
 
     HEADING = "heading"
     ITEMS = "items"
-    IMAGE = "picture"
+    IMAGE = "image"
     TEXT = "text"
 
 

@@ -111,4 +111,4 @@ def _proposal_sort_key(proposal: Json) -> tuple[int, int]:
     """Sort active proposals by state and closing time. Finished ones keep their newest-first order."""
     if proposal["state"] not in ACTIVE_STATES:
         return len(ACTIVE_STATES), 0
-    return ACTIVE_STATES.index(proposal["state"]), proposal["closes_ms"] or -proposal["said_ms"]
+    return ACTIVE_STATES.index(proposal["state"]), proposal["closes_ms"] or -proposal["updated_at_ms"]

@@ -71,7 +71,7 @@ class ProposalSchema(ApiResponse, frozen=True, kw_only=True):
     title: str
     proposer: MemberId
     proposer_name: str
-    said_ms: TimestampMs
+    updated_at_ms: TimestampMs
     method: Literal["yes_no", "number", "approval", "score", "star", "ranked"]
     effect: ProposalEffectSchema
     decision: Annotated[
@@ -126,7 +126,7 @@ class ProposalCommentSchema(ApiResponse, frozen=True, kw_only=True):
     member: MemberId
     name: str
     text: str
-    said_ms: TimestampMs
+    updated_at_ms: TimestampMs
 
 
 class MinutesEntrySchema(ApiResponse, frozen=True, kw_only=True):

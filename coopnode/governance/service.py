@@ -183,5 +183,5 @@ def reactivate_membership(tx: Transaction, context: NodeContext) -> PostCommit:
 def call_to_reconvene(tx: Transaction, context: NodeContext) -> PostCommit:
     """Call on the members to replace unresponsive tellers."""
     context.require_membership()
-    fields = {"parent": context.consensus.get_tip_block_id(tx), "said_ms": context.env.now_ms()}
+    fields = {"parent": context.consensus.get_tip_block_id(tx), "updated_at_ms": context.env.now_ms()}
     return PostCommit(own_items=[context.sign_statement(tx, statements.RECONVENE, fields)])

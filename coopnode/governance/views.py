@@ -42,7 +42,7 @@ class GovernanceView:
         """Return summaries of all proposals: active ones first, then newest first."""
         summaries = [self.serialize_summary(item) for item in self.list_proposals()]
         return sorted(
-            summaries, key=lambda item: (STATES.index(item["state"]) > STATES.index("carried"), -item["said_ms"])
+            summaries, key=lambda item: (STATES.index(item["state"]) > STATES.index("carried"), -item["updated_at_ms"])
         )
 
     def list_proposals(self) -> list[SignedStatement]:
@@ -69,7 +69,7 @@ class GovernanceView:
             "title": fields["title"],
             "proposer": proposal.member_id.hex(),
             "proposer_name": self._names.get_name(proposal.member_id),
-            "said_ms": proposal.revision // 1_000,
+            "updated_at_ms": proposal.revision // 1_000,
             "method": fields["method"],
             "effect": labels.serialize_effect(fields["effect"], self._names.get_name),
             "decision": self._get_decision_class(proposal, poll, outcome),
@@ -311,7 +311,7 @@ class GovernanceView:
         )
         return [
             self._serialize_member(comment.member_id)
-            | {"text": comment.fields["text"], "said_ms": comment.revision // 1_000}
+            | {"text": comment.fields["text"], "updated_at_ms": comment.revision // 1_000}
             for comment in comments
         ]
 

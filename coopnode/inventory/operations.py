@@ -30,7 +30,7 @@ def set_stock(
             f"Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
             "it with `coopnode stock import` or `coopnode stock add`."
         )
-    value: Json = {"said_ms": context.env.now_ms()}
+    value: Json = {"updated_at_ms": context.env.now_ms()}
     if available is None:
         value["quantity_milli"] = quantity_milli
     else:
@@ -51,7 +51,7 @@ def add_listing(
     """Create or replace a listing."""
     rows: list[tuple[str, bytes, Json]] = [(LISTING, _parse_listing_key(sku), listing)]
     if quantity_milli is not None:
-        stock = {"said_ms": context.env.now_ms(), "quantity_milli": quantity_milli}
+        stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": quantity_milli}
         rows.append((STOCK, records.make_stock_key(sku), stock))
     post_commit = own_records.publish_records(tx, context, rows)
     return {"sku": sku, **publication_status.get_publication_status(tx, context)}, post_commit

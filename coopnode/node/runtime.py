@@ -126,7 +126,7 @@ class NodeRuntime:
             ("join", partial(poll_for_admission, self, self._client)),
             ("feeds", self.feeds.run_forever),
             ("letters", self.delivery_loop.run),
-            ("pictures", partial(image_gc.run_image_gc, self)),
+            ("images", partial(image_gc.run_image_gc, self)),
             ("upkeep", partial(periodic_tasks.run_periodic_tasks, self)),
             ("disk", partial(disk_full.monitor_disk, self.context.database, self.write, self.gossiper)),
         ):

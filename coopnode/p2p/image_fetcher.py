@@ -32,7 +32,7 @@ MAX_CONCURRENT_FETCHES = 4
 FAILURE_TTL_MS = 600_000
 """How long a failed fetch is not retried."""
 MAX_CACHED_FAILURES = 10_000
-IMAGE_PATH = "/pictures/"
+IMAGE_PATH = "/images/"
 NO_COMPRESSION_HEADERS = {hdrs.ACCEPT_ENCODING: "identity"}
 PUBLIC_ONLY_POLICY = AddressPolicy(frozenset({AddressKind.PUBLIC}))
 """Listings can name any path, and a GET on the local network can have side effects, such as rebooting a router."""

@@ -148,7 +148,7 @@ def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> Json:
         "amount": ""
         if rfq.quantity is None
         else format_required_amount(packs.get_required_amount(ShoppingListLine("", "", rfq.quantity))),
-        "said_ms": rfq.updated_at_ms,
+        "updated_at_ms": rfq.updated_at_ms,
         "age_s": (now_ms - rfq.updated_at_ms) // 1_000,
         "until_ms": rfq.expires_at_ms,
         "kind": rfq.kind,

@@ -46,7 +46,7 @@ def add_rfq(
     if kind not in ("", shopping_rfqs.HELP_REQUEST, shopping_rfqs.HELP_OFFER):
         raise InvalidInputError("The kind must be a request for help, an offer of help, or goods and services.")
     now_ms, title = context.env.now_ms(), line.words or line.code
-    fields: Json = {"title": title, "said_ms": now_ms, "until_ms": now_ms + days * DAY_MS}
+    fields: Json = {"title": title, "updated_at_ms": now_ms, "until_ms": now_ms + days * DAY_MS}
     fields |= {"kind": kind} if kind else {}
     fields |= {"where": " ".join(where.split())} if where.strip() else {}
     for name, lines in (("text", text), ("purpose", purpose)):

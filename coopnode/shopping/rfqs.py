@@ -99,7 +99,7 @@ def build_rfq(fields: Mapping[str, Any], member: str, name: str, key: str, now_m
         fields["title"],
         fields.get("text", ""),
         None if quantity is None else LineQuantity(quantity, fields.get("unit", PIECES)),
-        min(fields["said_ms"], now_ms),
+        min(fields["updated_at_ms"], now_ms),
         fields.get("until_ms"),
         fields.get("kind", ""),
         fields.get("purpose", ""),

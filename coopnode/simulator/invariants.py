@@ -38,8 +38,8 @@ def _check_health(result: dict[str, Any], violations: list[str]) -> None:
         violations.append(f"A queue grew to {health['longest_queue']} items.")
     if health["told_twice"] > bounds.get("told_twice", 1 << 60):
         violations.append(f"{health['told_twice']} items were pushed twice over the same connection.")
-    if health["most_parked"] > MAX_DEFERRED_ITEMS:
-        violations.append(f"A node deferred {health['most_parked']} items.")
+    if health["max_parked"] > MAX_DEFERRED_ITEMS:
+        violations.append(f"A node deferred {health['max_parked']} items.")
     if health["suspected"] > bounds.get("suspected", 1 << 60):
         violations.append(f"{health['suspected']} connections were suspected although no node was offline.")
     if health["suspected"] < bounds.get("suspected_least", 0):
@@ -111,7 +111,7 @@ def _check_scenario(result: dict[str, Any], violations: list[str]) -> None:
         "changes_cursor_lost",
         "changes_both_cursors_lost",
         "all_changed",
-        "most_lost",
+        "max_lost",
     ):
         reconnect = scenario_metrics.get(name)
         if reconnect is None:

@@ -138,6 +138,6 @@ def collect_health_metrics(cluster: SimulatedCluster) -> SimulationMetrics:
         "needless": recorder.redundant_sync_items,
         "told_twice": recorder.repeated_pushes,
         "longest_queue": recorder.longest_queue,
-        "most_parked": max((node.ingest.deferred_count for node in live_nodes), default=0),
+        "max_parked": max((node.ingest.deferred_count for node in live_nodes), default=0),
         "signatures_verified": cluster.coop.cache.verified_count,
     }

@@ -124,7 +124,7 @@ class ImageStore:
         if self._own_bytes + added_bytes > self._max_own_bytes:
             raise NodeError(
                 f"Your images have reached the limit of {self._max_own_bytes // MB:,} MB. Increase "
-                "`most_own_pictures_mb` in the settings. Images that no listing uses are deleted after a month.",
+                "`max_own_images_mb` in the settings. Images that no listing uses are deleted after a month.",
                 status=507,
                 problem="no_space",
             )

@@ -141,7 +141,7 @@ def m012_sales(db: Any) -> None:
         """
         CREATE TABLE feed_sale (
             name TEXT PRIMARY KEY, feed TEXT NOT NULL, remote TEXT NOT NULL, sku TEXT NOT NULL, location TEXT NOT NULL,
-            change INTEGER NOT NULL, said_ms INTEGER NOT NULL, next_ms INTEGER NOT NULL, tries INTEGER NOT NULL,
+            change INTEGER NOT NULL, updated_at_ms INTEGER NOT NULL, next_ms INTEGER NOT NULL, tries INTEGER NOT NULL,
             stands TEXT NOT NULL, settled_ms INTEGER NOT NULL, rest TEXT NOT NULL, trouble TEXT NOT NULL
         ) STRICT;
         CREATE INDEX feed_sale_feed ON feed_sale (feed, stands)
@@ -196,11 +196,11 @@ def m014_trade(db: Any) -> None:
         CREATE TABLE trade (
             thread BLOB NOT NULL, side TEXT NOT NULL, member_id BLOB NOT NULL, status TEXT NOT NULL,
             number TEXT NOT NULL, title TEXT NOT NULL, total_minor INTEGER NOT NULL, currency TEXT NOT NULL,
-            waits_for TEXT NOT NULL, began_ms INTEGER NOT NULL, changed_ms INTEGER NOT NULL, basket_id BLOB,
+            waits_for TEXT NOT NULL, began_ms INTEGER NOT NULL, changed_ms INTEGER NOT NULL, cart_id BLOB,
             PRIMARY KEY (thread, side)
         ) STRICT;
         CREATE INDEX trade_changed ON trade (side, changed_ms);
-        CREATE INDEX trade_basket ON trade (basket_id);
+        CREATE INDEX trade_cart ON trade (cart_id);
         CREATE INDEX trade_number ON trade (number);
         CREATE TABLE held (
             thread BLOB NOT NULL, sku TEXT NOT NULL, location TEXT NOT NULL, quantity_milli INTEGER NOT NULL,
@@ -211,7 +211,7 @@ def m014_trade(db: Any) -> None:
             thread BLOB PRIMARY KEY, since_ms INTEGER NOT NULL, regained INTEGER
         ) STRICT, WITHOUT ROWID;
         CREATE TABLE mandate (
-            thread BLOB PRIMARY KEY, basket_id BLOB NOT NULL, agreed_minor INTEGER NOT NULL, currency TEXT NOT NULL,
+            thread BLOB PRIMARY KEY, cart_id BLOB NOT NULL, agreed_minor INTEGER NOT NULL, currency TEXT NOT NULL,
             way TEXT NOT NULL, private TEXT NOT NULL, fetched_by BLOB
         ) STRICT
         """,
@@ -235,7 +235,7 @@ def m015_desk(db: Any) -> None:
         CREATE INDEX notice_to_post ON notice (at_ms) WHERE NOT posted;
         CREATE INDEX notice_to_mail ON notice (at_ms) WHERE NOT mailed;
         CREATE INDEX trade_waits ON trade (side) WHERE waits_for <> '';
-        CREATE TABLE guest_link (basket_id BLOB PRIMARY KEY, sealed BLOB NOT NULL) STRICT, WITHOUT ROWID;
+        CREATE TABLE guest_link (cart_id BLOB PRIMARY KEY, sealed BLOB NOT NULL) STRICT, WITHOUT ROWID;
         CREATE TABLE reply (name TEXT PRIMARY KEY, text TEXT NOT NULL) STRICT, WITHOUT ROWID
         """,
     )
@@ -270,7 +270,7 @@ def m017_storefronts(db: Any) -> None:
             number TEXT NOT NULL, currency TEXT NOT NULL, amount_minor INTEGER NOT NULL, is_due INTEGER NOT NULL,
             at_ms INTEGER NOT NULL, paid_minor INTEGER NOT NULL, PRIMARY KEY (owner, thread)
         ) STRICT, WITHOUT ROWID;
-        CREATE TABLE licence_wish (
+        CREATE TABLE license_wish (
             owner BLOB NOT NULL, keeper BLOB NOT NULL, thread BLOB NOT NULL, storefront TEXT NOT NULL,
             text TEXT NOT NULL, at_ms INTEGER NOT NULL, state TEXT NOT NULL, answer TEXT NOT NULL,
             PRIMARY KEY (owner, keeper)
@@ -326,7 +326,7 @@ def m019_rooms(db: Any) -> None:
 
 
 @migrations()
-def m020_purse(db: Any) -> None:
+def m020_treasury(db: Any) -> None:
     """Add the treasury totals of all members, and flag commissions settled through the monthly statement."""
     _execute_statements(
         db,
@@ -400,7 +400,7 @@ def m023_pools(db: Any) -> None:
         ALTER TABLE account_sum ADD COLUMN group_buy_fee_minor INTEGER NOT NULL DEFAULT 0;
         ALTER TABLE account_sum ADD COLUMN supplier_fee_minor INTEGER NOT NULL DEFAULT 0;
         INSERT OR IGNORE INTO undone (thread, since_ms) SELECT DISTINCT thread, 0 FROM trade
-            WHERE basket_id IS NOT NULL AND thread IN (SELECT thread FROM turnover);
+            WHERE cart_id IS NOT NULL AND thread IN (SELECT thread FROM turnover);
         DELETE FROM account;
         DELETE FROM account_of;
         DELETE FROM account_rift;

@@ -21,7 +21,7 @@ class JournalFormat(StrEnum):
     CSV = "csv"
 
 
-TREASURY_ACCOUNT = "Assets:Purse"
+TREASURY_ACCOUNT = "Assets:Treasury"
 CONTRA_ACCOUNTS = {
     JournalEntryKind.FEE: "Income:Fees",
     JournalEntryKind.CONTRIBUTION: "Income:Contributions",

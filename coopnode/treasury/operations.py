@@ -35,7 +35,7 @@ from coopnode.treasury.totals import AccountingPeriod
 _PERIOD = re.compile(r"(\d{4})(?:-(\d{2}))?", re.ASCII)
 
 
-@operation("purse.show", reads=True)
+@operation("treasury.show", reads=True)
 def show_treasury(tx: Transaction, context: NodeContext, *, period: str = "") -> tuple[Json, PostCommit]:
     """Return the treasury report for a year (2026) or month (2026-12). Defaults to this year."""
     months = parse_period(period, context.env.now_ms())
@@ -44,7 +44,7 @@ def show_treasury(tx: Transaction, context: NodeContext, *, period: str = "") ->
     }, PostCommit()
 
 
-@operation("purse.book")
+@operation("treasury.book")
 def record_journal_entry(
     tx: Transaction, context: NodeContext, *, what: str, amount: str, **typed: str
 ) -> tuple[Json, PostCommit]:
@@ -62,7 +62,7 @@ def record_journal_entry(
     return {"key": key, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("purse.bill", reads=True)
+@operation("treasury.bill", reads=True)
 def show_statement(
     tx: Transaction, context: NodeContext, *, period: str = "", member: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -77,7 +77,7 @@ def show_statement(
     return report | {"is_treasurer": is_treasurer(tx, context)}, PostCommit()
 
 
-@operation("purse.bills", reads=True)
+@operation("treasury.bills", reads=True)
 def export_statements(tx: Transaction, context: NodeContext, *, period: str = "") -> tuple[Json, PostCommit]:
     """Return all members' statements as CSV."""
     return {
@@ -85,7 +85,7 @@ def export_statements(tx: Transaction, context: NodeContext, *, period: str = ""
     }, PostCommit()
 
 
-@operation("purse.settle")
+@operation("treasury.settle")
 def mark_statement_paid(
     tx: Transaction, context: NodeContext, *, member: str, period: str = "", currency: str = "", seen: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -121,7 +121,7 @@ def mark_statement_paid(
     return {"settled": text, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("purse.cost")
+@operation("treasury.cost")
 def report_node_cost(
     tx: Transaction, context: NodeContext, *, amount: str, currency: str = "", text: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -133,7 +133,7 @@ def report_node_cost(
     )
 
 
-@operation("purse.export", reads=True)
+@operation("treasury.export", reads=True)
 def export_treasury_journal(
     tx: Transaction, context: NodeContext, *, form: str = JournalFormat.HLEDGER, period: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -248,7 +248,7 @@ def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> b
         if approval.poll_id.hex().startswith(prefix)
     ]
     if len(matches) != 1:
-        raise InvalidInputError("No approved spending matches this vote ID. Run `coopnode purse show` to list them.")
+        raise InvalidInputError("No approved spending matches this vote ID. Run `coopnode treasury show` to list them.")
     return matches[0].poll_id
 
 

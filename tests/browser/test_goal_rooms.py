@@ -135,7 +135,7 @@ async def test_full_room_is_accessible_on_every_screen(browser: Browser, room_co
             page = await context.new_page()
             await log_in(page, shop)
             for name, path in (("rooms", ""), ("room", f"/{room}")):
-                await page.goto(f"{shop.url}/own/rooms{path}")
+                await page.goto(f"{shop.url}/admin/rooms{path}")
                 await check_page(page, f"{name}-{size}")
             if size == "phone":
                 await page.evaluate("document.querySelectorAll('details').forEach((one) => (one.open = true))")

@@ -65,5 +65,5 @@ async def test_order_admin_pages_are_accessible(page: Page, market: OrderEnviron
     async with serve_member(market.net) as shop:
         await log_in(page, shop)
         for path in ("", f"/{order}", "/pick", "/replies"):
-            await page.goto(f"{shop.url}/own/orders{path}")
+            await page.goto(f"{shop.url}/admin/orders{path}")
             assert not await accessibility_violations(page), path

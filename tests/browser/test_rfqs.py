@@ -60,7 +60,7 @@ async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
     coop.sync()
     async with running_node(coop.shops[0]) as shop:
         await log_in(page, shop)
-        await page.goto(f"{shop.url}/own/wanted")
+        await page.goto(f"{shop.url}/admin/wanted")
         assert not await accessibility_violations(page)
         await page.goto(f"{shop.url}/wanted")
         for summary in await page.locator("summary").all():

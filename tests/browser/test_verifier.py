@@ -34,7 +34,11 @@ def coop(tmp_path: Path) -> Any:
     anna, *_ = local_coop.create("anna", "bert", "carl", coop="Northside")
     profile = PROFILE, PROFILE_KEY, records.encode_record(PROFILE, PROFILE_KEY, {"name": "Anna's Bakery"})
     anna.publish_records(
-        [bread_listing(420), stock_record(BREAD, said_ms=time.time_ns() // 1_000_000, quantity_milli=12_000), profile]
+        [
+            bread_listing(420),
+            stock_record(BREAD, updated_at_ms=time.time_ns() // 1_000_000, quantity_milli=12_000),
+            profile,
+        ]
     )
     local_coop.sync()
     yield local_coop

@@ -89,7 +89,7 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     hosted = ShopProcess(host.home / "hosted" / "mill")
     wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the hosted seller to be admitted")
     browser.open("/at/mill/own/stock/article")
-    browser.submit_form("/own/stock/article", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
+    browser.submit_form("/admin/stock/article", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
     (jug,) = wait_until(lambda: search_listings(other, "jug"), "the other member to receive the jug")
     assert jug["member"] == tenant["member"]
     assert jug["member_name"] == "Mill Street Pottery"
@@ -149,7 +149,7 @@ def test_hosted_seller_exports_shop_without_help_from_host(
     browser.open(host.cli_json("host", "login", "mill")["url"])
     browser.submit_form("/login")
     browser.open("/at/mill/own/move")
-    target, form = browser.find_form("/own/move")
+    target, form = browser.find_form("/admin/move")
     file = tmp_path / "shop.coopnode"
     browser.download(urllib.parse.urljoin(browser.url, target), form, file)
 
@@ -161,7 +161,7 @@ def test_hosted_seller_exports_shop_without_help_from_host(
     wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to receive the second jug")
     browser.open("/at/mill/own/move")
     with pytest.raises(urllib.error.HTTPError, match="410"):
-        browser.submit_form("/own/move/close")
+        browser.submit_form("/admin/move/close")
     try:
         self_hosted.start()
         wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to resume on their own node")

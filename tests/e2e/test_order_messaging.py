@@ -28,7 +28,7 @@ def get_stock_quantity(shop: ShopProcess) -> int:
 
 def place_order(buyer: ShopProcess, seller: str, quantity: int = 1) -> str:
     """Order from the member with the given ID and return the thread ID."""
-    price_limit = {"most_minor": quantity * 250, "currency": "EUR"}
+    price_limit = {"max_minor": quantity * 250, "currency": "EUR"}
     order = buyer.rpc("order.buy", member=seller, items=[["flour", quantity]], person={"name": "B"}, agreed=price_limit)
     return str(order["thread"])
 

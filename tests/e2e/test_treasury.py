@@ -46,7 +46,7 @@ async def buy_in_storefront(page: Page, url: str, *titles: str) -> None:
     for title in titles:
         await page.goto(f"{url}/shop/corner")
         await page.get_by_role("button", name=f"Add to cart {title}").click()
-    await page.goto(f"{url}/basket/send")
+    await page.goto(f"{url}/cart/send")
     await page.get_by_label("Name").fill("Gil Guest")
     await page.get_by_role("button", name="Buy now").click()
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(len(titles))
@@ -60,7 +60,7 @@ def list_sales(seller: ShopProcess) -> list[Any]:
 
 def get_treasury(shop: ShopProcess) -> Any:
     """Return this year's treasury report without the node-specific fields."""
-    report = shop.rpc("purse.show")
+    report = shop.rpc("treasury.show")
     return [{**currency, "own_node": None} for currency in report["currencies"]], report["differences"]
 
 
@@ -92,7 +92,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     for seller, title, commission_bp in ((mill, "Flour", 1_000), (dairy, "Butter", 2_000)):
         listing = {"title": title, "price_minor": 10_000, "currency": "EUR", "tax_bp": 0}
         seller.rpc("stock.add", sku="a", listing=listing, quantity_milli=9_000)
-        seller.rpc("licence.grant", members=[ids["corner"]], said={"commission_bp": commission_bp})
+        seller.rpc("license.grant", members=[ids["corner"]], said={"commission_bp": commission_bp})
     wait_for_relays(shops, 3)
     wait_for_sync(shops)
     for seller in (mill, dairy):
@@ -112,7 +112,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         policy_change("refund_key", "trade"),
         {"effect": election, "options": ["till"], "method": "ranked", "seats": 1},
     )
-    price_limit = {"most_minor": 10_000, "currency": "EUR"}
+    price_limit = {"max_minor": 10_000, "currency": "EUR"}
     buyer.rpc("order.buy", member=ids["mill"], items=[["a", 1]], person={"name": "Buyer"}, agreed=price_limit)
     wait_until(lambda: [row["status"] for row in list_sales(mill)] == ["accepted"] * 2, "the second order")
     assert [(row["coop_fee"] or {"minor": 0})["minor"] for row in list_sales(mill)] == [0, 100]
@@ -121,7 +121,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         seller.rpc("order.do", order=order["thread"], step="parcel")
         seller.rpc("order.do", order=order["thread"], step="complete")
     year = datetime.now(UTC) + timedelta(days=365)
-    treasurer.rpc("purse.book", what="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
+    treasurer.rpc("treasury.book", what="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
     expected_sales = {"mill": 10_000, "dairy": 10_000}
     wait_until(
         lambda: all(get_sales_by_member(shop) == expected_sales for shop in shops),
@@ -141,4 +141,4 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     for shop in shops:
         await page.goto(shop.rpc("status")["url"])
         await expect(page.get_by_text(SPONSOR)).to_be_visible()
-    assert "250.00" in run_hledger_balance(treasurer.rpc("purse.export")["text"])
+    assert "250.00" in run_hledger_balance(treasurer.rpc("treasury.export")["text"])

@@ -155,7 +155,7 @@ class BuyerLoad:
         items = [{"sku": f"S{self._rng.randrange(LISTING_COUNT):06d}", "packs": 1}]
         order = {"member": self._member, "items": items, "way": "pick-up", "most": {"minor": 500, "currency": "EUR"}}
         checkout = {"person": GUEST, "orders": [order], "link": token}
-        async with session.post("/api/v1/baskets", json=checkout, headers=self._random_client_headers()) as response:
+        async with session.post("/api/v1/carts", json=checkout, headers=self._random_client_headers()) as response:
             error = await _describe_error(response)
         if not error:
             self.order_tokens.append(token)
@@ -332,6 +332,6 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
     return [
         *results,
         GuaranteeResult(
-            guarantee, "0 lost", measured, bool(order_count) and not lost, {"baskets": order_count}, tuple(lost[:20])
+            guarantee, "0 lost", measured, bool(order_count) and not lost, {"carts": order_count}, tuple(lost[:20])
         ),
     ]

@@ -113,7 +113,7 @@ def run(budget: SuiteBudget) -> list[GuaranteeResult]:
         measured, values = summarize_outages(outages["it"])
         measured += f"; recovered after {values['well_s']} s; {len(lost)} of {len(load.order_tokens)} checkouts lost"
         target = "recovers automatically" + (", 0 checkouts lost" if kind == "waits" else "")
-        values |= {"baskets": len(load.order_tokens), "lost": len(lost)}
+        values |= {"carts": len(load.order_tokens), "lost": len(lost)}
         passed = bool(load.order_tokens) and not (kind == "waits" and lost)
         results.append(
             GuaranteeResult(f"a standby takes over from {text}", target, measured, passed, values, tuple(lost[:20]))

@@ -87,7 +87,7 @@ def _propose(anna: ShopProcess, bert: ShopProcess, member: str, name: str) -> Ac
 
 
 def _place_order(anna: ShopProcess, bert: ShopProcess, member: str, name: str) -> AcknowledgedWrites:
-    price_limit = {"most_minor": 250, "currency": "EUR"}
+    price_limit = {"max_minor": 250, "currency": "EUR"}
     bert.rpc("order.buy", member=member, items=[["bread", 1]], person={"name": "B"}, agreed=price_limit)
     orders = anna.rpc("order.list")["orders"]
     return {("order.show", "order", str(order["thread"])) for order in orders}

@@ -78,7 +78,7 @@ class RestoreScenario:
 
     def place_order(self, name: str) -> None:
         seller = self.rng.choice([candidate for candidate in NAMES if candidate != name])
-        price_limit = {"most_minor": 100_000, "currency": "EUR"}
+        price_limit = {"max_minor": 100_000, "currency": "EUR"}
         arguments = {"member": self.net[seller].member_id.hex(), "items": [["flour", self.rng.randint(1, 3)]]}
         thread_id = self.post.execute(
             name, order_operations.buy_from_member, person=CUSTOMER, agreed=price_limit, **arguments

@@ -104,7 +104,7 @@ def check_resource_growth(seed: int, seconds: float) -> GuaranteeResult:
     """Report whether the storage and memory of simulated nodes stay bounded."""
     weeks = max(4, min(WEEKS, int(seconds / WEEK_S)))
     result = run_scenario(apply_overrides(runner.get_default_parameters("year"), {"seed": seed, "weeks": weeks}))
-    items = result.metrics.get("most_items_of_a_node", 0)
+    items = result.metrics.get("max_items_of_a_node", 0)
     sizes = list(result.metrics.get("memory_of_a_node_by_quarter", {0: 0, 1: 0}).values())
     return GuaranteeResult(
         "resource use stays bounded over a year with 50 members and weekly votes",

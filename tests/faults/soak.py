@@ -143,7 +143,7 @@ class SoakWorkload:
             "searches", lambda: [buyer.get(f"/api/v1/listings?q={word}") for word in ("oak", f"a{turn % 90}")]
         )
         if turn % 5 == 0:
-            price_limit = {"most_minor": 1_000, "currency": "EUR"}
+            price_limit = {"max_minor": 1_000, "currency": "EUR"}
             items = [[sku, 1]]
             member, customer = self._ids[seller.home.name], {"name": "Buyer"}
             self._run_counted(

@@ -100,7 +100,11 @@ def import_catalog(market: OrderEnvironment) -> None:
             key, stock_key = records.make_listing_key(sku), records.make_stock_key(sku)
             rows.append((LISTING, key, records.encode_record(LISTING, key, {"title": f"Article {number}"})))
             rows.append(
-                (STOCK, stock_key, records.encode_record(STOCK, stock_key, {"quantity_milli": 1_000, "said_ms": 1}))
+                (
+                    STOCK,
+                    stock_key,
+                    records.encode_record(STOCK, stock_key, {"quantity_milli": 1_000, "updated_at_ms": 1}),
+                )
             )
         market.net.run_operation("anna", import_operations.add_import_rows, rows=rows)
     market.net.run_operation("anna", import_operations.finish_import)

@@ -279,7 +279,7 @@ INPUT_TARGETS = (
     ),
     FuzzTarget(
         "typed search",
-        make_seeds(b'"rye bread" colour:red size:"x l" M8x40 4006381333931'),
+        make_seeds(b'"rye bread" color:red size:"x l" M8x40 4006381333931'),
         _wrap_text_parser(query_parser.parse_query),
         KIB,
     ),
@@ -298,7 +298,7 @@ INPUT_TARGETS = (
         expected_errors=EXPECTED_ERRORS,
     ),
     FuzzTarget(
-        "link to a basket",
+        "link to a cart",
         _link_seeds(cart_models.encode_cart, _CART),
         _wrap_text_parser(cart_models.decode_cart),
         8 * KIB,
@@ -354,7 +354,7 @@ INPUT_TARGETS = (
         expected_errors=(dsn.InvalidDsnError,),
     ),
     FuzzTarget("head of a backup", make_seeds(_BACKUP), _parse_backup_header, 8 * KIB, expected_errors=EXPECTED_ERRORS),
-    FuzzTarget("picture", _image_seeds, _resize_image, 8 * KIB, expected_errors=EXPECTED_ERRORS),
+    FuzzTarget("image", _image_seeds, _resize_image, 8 * KIB, expected_errors=EXPECTED_ERRORS),
     FuzzTarget(
         "search",
         _text_seeds("lines.tsv", "goods.tsv"),

@@ -72,7 +72,7 @@ ERROR_SOURCES = (
         "coopnode/rooms",
         "coopnode/trade",
     ),
-    *("coopnode/catalog/barcode_lookup.py", "coopnode/common/images.py", "coopnode/purse", "coopnode/commons"),
+    *("coopnode/catalog/barcode_lookup.py", "coopnode/common/images.py", "coopnode/treasury", "coopnode/commons"),
     *("coopnode/papers", "coopnode/sales/invoices/operations.py", "coopnode/sales/invoices/service.py"),
     *(
         "coopnode/inventory/importers/pipeline.py",
@@ -103,7 +103,7 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
         paths = [ROOT / source] if source.endswith(".py") else sorted((ROOT / source).rglob("*.py"))
         for path in paths:
             yield from _extract_from_file(path, "python", KEYWORDS)
-    for path in sorted((ROOT / "coopnode/web/templates").glob("*.html")):
+    for path in sorted((ROOT / "coopnode/web/templates").rglob("*.html")):
         yield from _extract_from_file(path, "jinja2.ext:babel_extract", KEYWORDS)
     for source in ERROR_SOURCES:
         for path in [ROOT / source] if source.endswith(".py") else sorted((ROOT / source).rglob("*.py")):

@@ -46,7 +46,7 @@ async def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
     shop.publish_records(
         [
             *(listing_record(sku, "Hammer") for sku in SPECIAL_SKUS),
-            stock_record("plain", said_ms=1, quantity_milli=1_000),
+            stock_record("plain", updated_at_ms=1, quantity_milli=1_000),
         ]
     )
     async with running_node(shop) as found:

@@ -30,7 +30,7 @@ def list_brands(state: CliContext, *, as_json: bool) -> None:
     for entry in response["brands"]:
         output.print_line(entry["name"])
         output.print_table(
-            ("licensed to", "for"), [(grant["member_name"], _format_scope(grant)) for grant in entry["licences"]]
+            ("licensed to", "for"), [(grant["member_name"], _format_scope(grant)) for grant in entry["licenses"]]
         )
         output.print_line()
     if not response["brands"]:

@@ -212,7 +212,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
         _print_problems(name, entry)
     sale_rows = [
         (
-            output.format_time(entry["said_ms"]),
+            output.format_time(entry["updated_at_ms"]),
             entry["sku"],
             f"{entry['change']:+}",
             _SALE_STATUS_LABELS[entry["stands"]],

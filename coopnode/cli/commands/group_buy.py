@@ -43,7 +43,7 @@ def open_group_buy(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
         output.print_json(response)
         return
     output.print_line(f"Open until {output.format_time(response['closes_ms'])}: {response['pool']}")
-    output.print_line(f"Maximum price per piece: {response['most_each']['text']}. {response['said']}")
+    output.print_line(f"Maximum price per piece: {response['max_each']['text']}. {response['said']}")
     output.print_publishing_status(response)
 
 
@@ -61,7 +61,7 @@ def list_group_buys(state: CliContext, *, as_json: bool) -> None:
         (
             entry["pool"],
             entry["organiser_name"],
-            entry["most_each"]["text"],
+            entry["max_each"]["text"],
             entry["taken"],
             entry["missing"],
             entry["state"],
@@ -91,7 +91,7 @@ def show_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
         return
     output.print_line(f"{response['title']}, from {response['owner_name']}, organized by {response['organiser_name']}")
     output.print_line(
-        f"{response['taken']} pieces claimed, at most {response['most_each']['text']} each. {response['said']}"
+        f"{response['taken']} pieces claimed, at most {response['max_each']['text']} each. {response['said']}"
     )
     if response["text"]:
         output.print_line(response["text"], multiline=True)
@@ -154,7 +154,7 @@ def close_group_buy(state: CliContext, pool: str, *, off: bool, as_json: bool) -
 
 
 def _format_own_share(response: dict[str, Any]) -> str:
-    share, unit_price = response["share"], response["most_each"]["text"]
+    share, unit_price = response["share"], response["max_each"]["text"]
     if share["total"]:
         return (
             f"Your share: {output.pluralize(share['pieces'], 'piece')}, {share['total']['text']} ({share['status']})."

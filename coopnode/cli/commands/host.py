@@ -127,8 +127,8 @@ def list_tenants(state: CliContext, *, as_json: bool) -> None:
         return
     rows = [
         (
-            *(entry["seller"], entry["standing"], entry["articles"], entry["most_listings"]),
-            *(output.format_size(entry["disk_bytes"]), f"{entry['most_disk_mb']} MB"),
+            *(entry["seller"], entry["standing"], entry["articles"], entry["max_listings"]),
+            *(output.format_size(entry["disk_bytes"]), f"{entry['max_disk_mb']} MB"),
             "" if entry["memory_bytes"] is None else output.format_size(entry["memory_bytes"]),
         )
         for entry in statuses
@@ -400,9 +400,9 @@ def _get_tenant_status(tenant: HostedTenant) -> dict[str, Any]:
         "standing": label,
         "is_member": status.get("is_member"),
         "articles": own_head.get("records"),
-        "most_listings": tenant.max_listings,
+        "max_listings": tenant.max_listings,
         "disk_bytes": tenant.get_disk_usage_bytes(),
-        "most_disk_mb": tenant.max_disk_mb,
+        "max_disk_mb": tenant.max_disk_mb,
         "memory_bytes": None if client is None else _get_memory_bytes(client.runtime_info.pid),
     }
 

@@ -98,7 +98,7 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
         (
             entry["name"],
             entry["member"][:SHORT_ID_LENGTH],
-            output.format_time(entry["said_ms"]),
+            output.format_time(entry["updated_at_ms"]),
             entry["invited_by"] or "",
             ", ".join(entry["unmet"]),
         )

@@ -224,7 +224,7 @@ def buy_items(
     if most is not None:
         currency_code = (currency or config.load_config(state.data_dir.config).currency).upper()
         arguments["agreed"] = {
-            "most_minor": parse_amount_option(most, currency_code),
+            "max_minor": parse_amount_option(most, currency_code),
             "currency": currency_code,
             "way": way,
         }

@@ -38,7 +38,7 @@ def set_pickup_route(
     *,
     currency: str | None,
     within_km: float | None,
-    most_kg: float | None,
+    max_kg: float | None,
     tax: float | None,
     as_json: bool,
     **money: str,
@@ -59,8 +59,8 @@ def set_pickup_route(
             raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
     if within_km is not None:
         fields["within_m"] = round(within_km * THOUSAND)
-    if most_kg is not None:
-        fields["most_g"] = round(most_kg * THOUSAND)
+    if max_kg is not None:
+        fields["max_g"] = round(max_kg * THOUSAND)
     if tax is not None:
         fields["tax_bp"] = round(tax * 100)
     response = state.call("tour.set", name=name, said=fields)
@@ -101,5 +101,5 @@ def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
 
 def _format_row(route: dict[str, Any]) -> tuple[str, ...]:
     radius = "" if route["within_m"] is None else f"within {route['within_m'] / THOUSAND:g} km"
-    load = "" if route["most_g"] is None else f"{route['most_g'] / THOUSAND:g} kg"
+    load = "" if route["max_g"] is None else f"{route['max_g'] / THOUSAND:g} kg"
     return route["name"], route["fee"], route["per_stop"], route["per_km"], radius, load

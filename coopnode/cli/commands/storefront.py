@@ -29,16 +29,16 @@ def storefront() -> None:
 @storefront.command("open")
 @click.argument("name")
 @click.option("--text", help="Introduction shown at the top.")
-@click.option("--colour", help="Theme color, such as '#12654a'; '' for none.")
+@click.option("--color", help="Theme color, such as '#12654a'; '' for none.")
 @click.option("--front", "key", default="", help="URL slug of an existing storefront to update.")
 @json_option
-@with_examples("coopnode shop open 'Corner' --text 'Everything for bakers' --colour '#8a5a10'")
+@with_examples("coopnode shop open 'Corner' --text 'Everything for bakers' --color '#8a5a10'")
 @pass_state
 def open_storefront(
-    state: CliContext, name: str, text: str | None, colour: str | None, key: str, *, as_json: bool
+    state: CliContext, name: str, text: str | None, color: str | None, key: str, *, as_json: bool
 ) -> None:
     """Create or update the storefront NAME."""
-    response = state.call("storefront.set", name=name, text=text, colour=colour, key=key)
+    response = state.call("storefront.set", name=name, text=text, color=color, key=key)
     if as_json:
         output.print_json(response)
     else:
@@ -192,8 +192,8 @@ def remove_item(state: CliContext, front: str, section: str, member: str, sku: s
 @pass_state
 def request_license(state: CliContext, member: str, front: str, text: str, *, as_json: bool) -> None:
     """Request a license to show MEMBER's products."""
-    response = state.call("licence.ask", member=member, front=front, text=text)
-    message = f"Request sent to {response['member_name']}. Check its status with `coopnode shop licences`."
+    response = state.call("license.ask", member=member, front=front, text=text)
+    message = f"Request sent to {response['member_name']}. Check its status with `coopnode shop licenses`."
     _print_result(response, message, as_json=as_json)
 
 
@@ -233,7 +233,7 @@ def grant_license(
     fields |= {field: list(value) if isinstance(value, tuple) else value for field, value in only.items() if value}
     if duration:
         fields["until_ms"] = int(time.time() * 1_000) + governance_parsing.parse_duration(duration)
-    response = state.call("licence.grant", name=name, members=list(members), said=fields)
+    response = state.call("license.grant", name=name, members=list(members), said=fields)
     _print_result(response, f"Granted the license '{response['name']}'.", as_json=as_json)
 
 
@@ -247,7 +247,7 @@ def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
 
     Commission is still due on existing quotes.
     """
-    _print_result(state.call("licence.revoke", name=name), f"Revoked the license '{name}'.", as_json=as_json)
+    _print_result(state.call("license.revoke", name=name), f"Revoked the license '{name}'.", as_json=as_json)
 
 
 @storefront.command("refuse")
@@ -258,28 +258,28 @@ def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
 @pass_state
 def decline_license_request(state: CliContext, member: str, why: str, *, as_json: bool) -> None:
     """Decline MEMBER's license request with the reason WHY."""
-    _print_result(state.call("licence.refuse", member=member, why=why), "Your response was sent.", as_json=as_json)
+    _print_result(state.call("license.refuse", member=member, why=why), "Your response was sent.", as_json=as_json)
 
 
-@storefront.command("licences")
+@storefront.command("licenses")
 @json_option
-@with_examples("coopnode shop licences")
+@with_examples("coopnode shop licenses")
 @pass_state
 def list_licenses(state: CliContext, *, as_json: bool) -> None:
     """List granted licenses and pending requests."""
-    response = state.call("licence.list")
+    response = state.call("license.list")
     if as_json:
         output.print_json(response)
         return
-    if response["licences"]:
-        output.print_table(("licence", "for", ">commission", "only"), map(_format_license_row, response["licences"]))
+    if response["licenses"]:
+        output.print_table(("license", "for", ">commission", "only"), map(_format_license_row, response["licenses"]))
     else:
         output.print_line("No licenses granted. Grant one with `coopnode shop allow`.")
     for entry in response["wishes"]:
         output.print_line(f"{entry['member_name']} requests a license. {entry['text']}")
     for entry in response["own_wishes"]:
         status = {"refused": f"declined: {entry['answer']}", "open": "has not responded yet"}.get(entry["state"], "")
-        output.print_line(f"{entry['member_name']} {'lets you show its goods' if entry['licences'] else status}")
+        output.print_line(f"{entry['member_name']} {'lets you show its goods' if entry['licenses'] else status}")
 
 
 # Commissions

@@ -88,7 +88,7 @@ def _describe_failure(status: dict[str, Any], wait_s: float) -> str:
         return f"No connected peer can provide the catalogs of these members: {names}. Try again later."
     missing = status["totals"]["missing"]
     detail = (
-        f"{output.pluralize(missing, 'record')} of {output.pluralize(len(status['fetching']), 'catalogue')} are missing"
+        f"{output.pluralize(missing, 'record')} of {output.pluralize(len(status['fetching']), 'catalog')} are missing"
     )
     if not status["fetching"]:
         detail = (

@@ -1,4 +1,4 @@
-"""The `coopnode purse` commands: the co-op's treasury."""
+"""The `coopnode treasury` commands: the co-op's treasury."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
 
-@click.group("purse")
-@with_examples("coopnode purse show 2026", "coopnode purse export --form beancount")
+@click.group("treasury")
+@with_examples("coopnode treasury show 2026", "coopnode treasury export --form beancount")
 def treasury() -> None:
     """View the co-op's fees, contributions and spending."""
 
@@ -19,14 +19,14 @@ def treasury() -> None:
 @treasury.command("show")
 @click.argument("period", required=False, default="")
 @json_option
-@with_examples("coopnode purse show", "coopnode purse show 2026-12")
+@with_examples("coopnode treasury show", "coopnode treasury show 2026-12")
 @pass_state
 def show_treasury(state: CliContext, period: str, *, as_json: bool) -> None:
     """Show the treasury for a year (2026) or month (2026-12).
 
     PERIOD defaults to the current year.
     """
-    response = state.call("purse.show", period=period)
+    response = state.call("treasury.show", period=period)
     if as_json:
         output.print_json(response)
         return
@@ -81,12 +81,12 @@ def _print_currency(totals: dict[str, Any], members: int) -> None:
 @click.option("--until", help="Last day on which the donor is credited publicly, if the policy allows it.")
 @click.option("--link", help="URL of the donor.")
 @json_option
-@with_examples("coopnode purse book contribution 250 --name 'Mill Street Bakery' --text 'for the market hall'")
+@with_examples("coopnode treasury book contribution 250 --name 'Mill Street Bakery' --text 'for the market hall'")
 @pass_state
 def record_entry(state: CliContext, /, what: str, amount: str, *, as_json: bool, **typed: str | None) -> None:
     """Record a journal entry (treasurer only)."""
     fields = {name: text for name, text in typed.items() if text}
-    response = state.call("purse.book", what=what, amount=amount, **fields)
+    response = state.call("treasury.book", what=what, amount=amount, **fields)
     output.print_published(response, "Recorded. The entry is visible to all members.", as_json=as_json)
 
 
@@ -95,7 +95,7 @@ def record_entry(state: CliContext, /, what: str, amount: str, *, as_json: bool,
 @click.option("--member", default="", help="Member ID. Default: your own.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print all members' statements as CSV.")
 @json_option
-@with_examples("coopnode purse bill", "coopnode purse bill 2026-12 --csv > bills.csv")
+@with_examples("coopnode treasury bill", "coopnode treasury bill 2026-12 --csv > bills.csv")
 @pass_state
 def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool, as_json: bool) -> None:
     """Show your monthly statement.
@@ -103,9 +103,9 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool,
     PERIOD defaults to the last completed month.
     """
     if as_csv:
-        click.echo(state.call("purse.bills", period=period)["text"], nl=False)
+        click.echo(state.call("treasury.bills", period=period)["text"], nl=False)
         return
-    response = state.call("purse.bill", period=period, member=member)
+    response = state.call("treasury.bill", period=period, member=member)
     if as_json:
         output.print_json(response)
         return
@@ -150,11 +150,11 @@ def _print_statement(statement: dict[str, Any]) -> None:
 @click.argument("period", required=False, default="")
 @click.option("--currency", default="", help="Currency. Default: the configured currency.")
 @json_option
-@with_examples("coopnode purse settle 4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12")
+@with_examples("coopnode treasury settle 4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12")
 @pass_state
 def mark_statement_paid(state: CliContext, member: str, period: str, *, currency: str, as_json: bool) -> None:
     """Mark MEMBER's statement as fully paid (treasurer only)."""
-    response = state.call("purse.settle", member=member, period=period, currency=currency)
+    response = state.call("treasury.settle", member=member, period=period, currency=currency)
     output.print_published(
         response, f"Recorded: {response['settled']}. The entry is visible to all members.", as_json=as_json
     )
@@ -165,11 +165,11 @@ def mark_statement_paid(state: CliContext, member: str, period: str, *, currency
 @click.option("--currency", default="", help="Currency. Default: the configured currency.")
 @click.option("--text", default="", help="What the amount covers.")
 @json_option
-@with_examples("coopnode purse cost 6.50 --text 'small server and its domain'", "coopnode purse cost 0")
+@with_examples("coopnode treasury cost 6.50 --text 'small server and its domain'", "coopnode treasury cost 0")
 @pass_state
 def report_node_cost(state: CliContext, amount: str, *, currency: str, text: str, as_json: bool) -> None:
     """Report your node's monthly cost; 0 removes the report."""
-    response = state.call("purse.cost", amount=amount, currency=currency, text=text)
+    response = state.call("treasury.cost", amount=amount, currency=currency, text=text)
     message = "Saved. Only members can see it."
     if not amount.strip("0., "):
         message = "Your cost report was removed."
@@ -185,8 +185,8 @@ def report_node_cost(state: CliContext, amount: str, *, currency: str, text: str
     show_default=True,
     help="Output format.",
 )
-@with_examples("coopnode purse export 2026 --form beancount > treasury.beancount")
+@with_examples("coopnode treasury export 2026 --form beancount > treasury.beancount")
 @pass_state
 def export_journal(state: CliContext, period: str, *, form: str) -> None:
     """Export the journal for plain-text accounting or as CSV."""
-    click.echo(state.call("purse.export", period=period, form=form)["text"], nl=False)
+    click.echo(state.call("treasury.export", period=period, form=form)["text"], nl=False)

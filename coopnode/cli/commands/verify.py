@@ -134,7 +134,11 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
     name = parse_record(records.PROFILE, records.PROFILE_KEY, offer_proof.profile).get(
         "name", f"Member {member_id[:12]}"
     )
-    fields = {"what": "listing", "name": f"{member_id}/{offer_proof.sku}", "said_ms": offer_proof.head.signed_at_ms}
+    fields = {
+        "what": "listing",
+        "name": f"{member_id}/{offer_proof.sku}",
+        "updated_at_ms": offer_proof.head.signed_at_ms,
+    }
     if not listing:
         return VerifiedClaim(f"{name} does not currently sell '{offer_proof.sku}'.", False, {**fields, "listing": None})
     price = "no price"
@@ -142,8 +146,8 @@ def _describe_offer(offer_proof: VerifiedOffer) -> VerifiedClaim:
         price = format_minor(listing["price_minor"], listing["currency"])
     text = f"{name} offers {listing['title']} for {price}: signed {_format_ago(offer_proof.head.signed_at_ms)}"
     if "quantity_milli" in stock:
-        text += f", {format_milli(stock['quantity_milli'])} in stock {_format_ago(stock['said_ms'])}"
-    listing_fields = {name: value for name, value in listing.items() if name != "pictures"}
+        text += f", {format_milli(stock['quantity_milli'])} in stock {_format_ago(stock['updated_at_ms'])}"
+    listing_fields = {name: value for name, value in listing.items() if name != "images"}
     text = f"{text}. {name} is a member in good standing since {output.format_time(offer_proof.seller.since_ms)}."
     return VerifiedClaim(text, True, {**fields, "listing": listing_fields, "stock": stock or None})
 

@@ -116,7 +116,8 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
         return
     output.print_line(response["title"])
     output.print_line(
-        f"Proposed by {response['proposer_name']} on {output.format_time(response['said_ms'])}. ID: {response['id']}"
+        f"Proposed by {response['proposer_name']} on {output.format_time(response['updated_at_ms'])}. ID: "
+        f"{response['id']}"
     )
     print_effect(response)
     if response["text"]:
@@ -135,7 +136,7 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
         output.print_table(("member", "ballot", "why"), ballots)
     for entry in response["comments"]:
         output.print_line()
-        output.print_line(f"{entry['name']}, {output.format_time(entry['said_ms'])}:")
+        output.print_line(f"{entry['name']}, {output.format_time(entry['updated_at_ms'])}:")
         output.print_line(entry["text"], multiline=True)
     if response["outcome"]:
         output.print_line()

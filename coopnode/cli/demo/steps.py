@@ -165,7 +165,7 @@ class DemoScenario:
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("a storefront with products of three sellers"):
             for node in self.nodes:
-                node.call("licence.grant", said={"commission_bp": COMMISSION_BP})
+                node.call("license.grant", said={"commission_bp": COMMISSION_BP})
             storefront = curator.call(
                 "storefront.set", name=STOREFRONT_NAME, text="All you need to come home after dark."
             )["key"]

@@ -58,7 +58,7 @@ def find_reconvene_quorum(tx: Transaction, state: CoopState) -> ReconveneQuorum 
         return None
     reached_at_ms = sorted(received_ms for received_ms, _ in calls)[needed - 1]
     wait_ms = parameters.get_int_parameter(state.policy, "reconvene_ms")
-    cutoff_ms = sorted(call.fields["said_ms"] for _, call in calls)[needed - 1] + wait_ms // 2
+    cutoff_ms = sorted(call.fields["updated_at_ms"] for _, call in calls)[needed - 1] + wait_ms // 2
     return ReconveneQuorum(
-        tuple(call for _, call in calls if call.fields["said_ms"] <= cutoff_ms), reached_at_ms, wait_ms
+        tuple(call for _, call in calls if call.fields["updated_at_ms"] <= cutoff_ms), reached_at_ms, wait_ms
     )

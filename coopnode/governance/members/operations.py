@@ -67,7 +67,7 @@ def list_applications(tx: Transaction, context: NodeContext) -> tuple[Json, Post
             {
                 "member": application.member_id.hex(),
                 "name": application.fields["name"],
-                "said_ms": application.revision // 1_000,
+                "updated_at_ms": application.revision // 1_000,
                 "associate": bool(application.fields.get("associate")),
                 "invited_by": None if inviter is None else names.get_name(inviter),
                 "unmet": [name for name in criteria if not state.meets_criterion(application.member_id, name, now_ms)],

@@ -57,7 +57,7 @@ def _build_nodes(product_listing: ImportedListing, listing_url: str, seller: str
             "dfc-b:hasUnit": f"dfc-m:{UNITS.get(listing.get('unit', 'C62'), 'Piece')}",
             "dfc-b:value": _from_milli(listing.get("pack_milli", 1_000)),
         },
-        "dfc-b:image": listing.get("picture_urls"),
+        "dfc-b:image": listing.get("image_urls"),
         "dfc-b:referencedBy": item,
     }
     yield {

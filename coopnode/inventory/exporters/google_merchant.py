@@ -67,7 +67,7 @@ def _iter_items(products: Iterable[ImportedListing], seller: ExportSeller) -> It
 
 def _build_item(product: ImportedListing, seller: ExportSeller) -> dict[str, tuple[str, ...]]:
     listing = product.listing
-    image_urls: list[str] = listing.get("picture_urls", [])
+    image_urls: list[str] = listing.get("image_urls", [])
     has_identifier = "gtin" in listing or ("mpn" in listing and "brand" in listing)
     return {
         "id": (truncate_utf8(product.sku, MAX_ID),),

@@ -115,8 +115,8 @@ _COLUMN_FORMATTERS: dict[str, Callable[[dict[str, Any]], str]] = {
     "minimum": _text_formatter("minimum"),
     "language": _text_formatter("language"),
     "url": _text_formatter("url"),
-    "picture_urls": _list_formatter("picture_urls", ", ", ",|"),
-    "picture_hashes": lambda listing: ", ".join(digest.hex() for digest in listing.get("pictures", ())),
+    "image_urls": _list_formatter("image_urls", ", ", ",|"),
+    "image_hashes": lambda listing: ", ".join(digest.hex() for digest in listing.get("images", ())),
     "variant_of": _text_formatter("variant_of"),
     "text": _format_description,
 }

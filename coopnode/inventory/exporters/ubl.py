@@ -101,7 +101,7 @@ def _item_elements(product: ImportedListing, listing_url: str) -> str:
             )
             for kind, url in (
                 ("TRADE_ITEM_DESCRIPTION", listing.get("url", listing_url)),
-                *(("PRODUCT_IMAGE", image_url) for image_url in listing.get("picture_urls", ())),
+                *(("PRODUCT_IMAGE", image_url) for image_url in listing.get("image_urls", ())),
             )
         )
         + aggregate_element(

@@ -219,7 +219,7 @@ def _removal_records(
         yield from ((collection, key, None) for collection, key in removed)
         return
     zero_stock = records.encode_record(
-        STOCK, records.make_stock_key("x"), {"quantity_milli": 0, "said_ms": context.env.now_ms()}
+        STOCK, records.make_stock_key("x"), {"quantity_milli": 0, "updated_at_ms": context.env.now_ms()}
     )
     listing_keys = {key for collection, key in removed if collection == LISTING}
     stock_keys = [key for collection, key in removed if collection == STOCK]

@@ -107,7 +107,7 @@ def _serialize_sale(sale: FeedSaleRow) -> Json:
         "sku": sale.sku,
         "location": sale.location,
         "change": sale.quantity_change,
-        "said_ms": sale.sold_at_ms,
+        "updated_at_ms": sale.sold_at_ms,
         "stands": sale.status,
         "left": sale.remaining_stock or None,
         "trouble": sale.last_error,

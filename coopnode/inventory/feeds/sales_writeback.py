@@ -190,7 +190,7 @@ def publish_remaining_stock(tx: Transaction, context: NodeContext, sale: FeedSal
     milli = min(max(0, int(Decimal(sale.remaining_stock).scaleb(3))), MAX_QUANTITY_MILLI)
     # Other sales may still be queued.
     milli = max(0, milli + 1_000 * sum(pending_sale.quantity_change for pending_sale in _find_pending_sales(tx, sale)))
-    value = records.encode_record(STOCK, key, {"quantity_milli": milli, "said_ms": context.env.now_ms()})
+    value = records.encode_record(STOCK, key, {"quantity_milli": milli, "updated_at_ms": context.env.now_ms()})
     tx.pending_edits.add([(STOCK, key, value)])
     return context.publish(tx)
 

@@ -48,7 +48,7 @@ class FeedScheduler:
     def __init__(self, host: FeedHost, client: FeedHttpClient | None = None) -> None:
         self._host = host
         # Downloads count toward the disk quota.
-        max_bytes = host.context.config.most_disk_mb * 1_000_000
+        max_bytes = host.context.config.max_disk_mb * 1_000_000
         self._client = FeedHttpClient(max_file_bytes=max_bytes, env=host.context.env) if client is None else client
         self.sales = SalesWriteback(host, self._client)
         self._feed_locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)

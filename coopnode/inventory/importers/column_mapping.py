@@ -44,13 +44,13 @@ FIELD_LABELS: dict[str, str] = {
     "tax_included": "Price includes tax (yes/no)",
     "weight_g": "Weight in grams",
     "tags": "Tags",
-    "picture_urls": "Image URLs",
+    "image_urls": "Image URLs",
     "url": "Product URL",
     "language": "Language",
     "variant_of": "Variant of",
     "price_steps": "Price tiers",
     "attributes": "Attributes",
-    "picture_hashes": "Uploaded images",
+    "image_hashes": "Uploaded images",
     ATTRIBUTE_FIELD: "Attribute",
 }
 """The fields that a column can map to, with the labels shown to sellers."""
@@ -76,7 +76,7 @@ _HEADER_KEYWORDS = {
     "tax_percent": "tax vat mwst ust steuer steuersatz tva iva btw moms",
     "weight_g": "gewichtg weightg grammes",
     "tags": "tags keywords schlagworter motscles etiquetas",
-    "picture_urls": "image images picture pictures bild bilder foto photo photos imagen immagine afbeelding zdjecie",
+    "image_urls": "image images picture pictures bild bilder foto photo photos imagen immagine afbeelding zdjecie",
     "url": "url link webseite page lien enlace",
 }
 _TITLE_OR_DESCRIPTION_WORDS = frozenset(
@@ -95,7 +95,7 @@ class MappingReason(StrEnum):
     NAME = "the column name matches"
     PART_OF_NAME = "a word in the column name matches"
     BARCODES = "the values are valid barcodes"
-    PICTURES = "the values are image URLs"
+    IMAGES = "the values are image URLs"
     LINKS = "the values are URLs"
     MONEY = "the values are amounts with two decimals"
     COUNTS = "the values are numbers"
@@ -220,7 +220,7 @@ def _score_values(cells: list[str], row_count: int) -> dict[str, tuple[int, Mapp
             )
             > 0.5
         ):
-            return {"picture_urls": (90, MappingReason.PICTURES)}
+            return {"image_urls": (90, MappingReason.IMAGES)}
         return {"url": (80, MappingReason.LINKS)}
     is_unique = len(set(cells)) == row_count
     if _matching_fraction(cells, _is_number) > 0.9:

@@ -21,7 +21,7 @@ class ImportedStockLevel:
 
     def to_record_fields(self, updated_at_ms: int) -> dict[str, Any]:
         """Return the fields of the stock record."""
-        fields: dict[str, Any] = {"said_ms": updated_at_ms}
+        fields: dict[str, Any] = {"updated_at_ms": updated_at_ms}
         if self.quantity_milli is not None:
             fields["quantity_milli"] = self.quantity_milli
         if self.available is not None:

@@ -244,8 +244,8 @@ def _is_up_to_date(collection: str, pair: RecordDiff, now_ms: int) -> bool:
         records.decode_record(STOCK, pair.key, pair.published),
         records.decode_record(STOCK, pair.key, pair.drafted),
     )
-    updated_at_ms = before.pop("said_ms")
-    del after["said_ms"]
+    updated_at_ms = before.pop("updated_at_ms")
+    del after["updated_at_ms"]
     return before == after and now_ms - STOCK_REFRESH_MS < updated_at_ms <= now_ms
 
 

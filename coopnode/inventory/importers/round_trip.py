@@ -86,7 +86,7 @@ def _without_timestamp(collection: str, key: bytes, value: bytes) -> bytes:
     """Return a record with its stock timestamp set to zero."""
     if collection != STOCK:
         return value
-    return records.encode_record(STOCK, key, records.decode_record(STOCK, key, value) | {"said_ms": 0})
+    return records.encode_record(STOCK, key, records.decode_record(STOCK, key, value) | {"updated_at_ms": 0})
 
 
 OPERATIONS: tuple[RpcOperation, ...] = ()

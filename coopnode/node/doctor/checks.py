@@ -45,10 +45,10 @@ TABLE_LABELS = {
     "item": "members' signed items",
     "page": "the chain",
     "room_entry": "goal rooms",
-    "chunk": "catalogues",
-    "chunk_entries": "catalogues",
-    "chunk_body": "catalogues",
-    "recent": "catalogues",
+    "chunk": "catalogs",
+    "chunk_entries": "catalogs",
+    "chunk_body": "catalogs",
+    "recent": "catalogs",
     "pending": "unpublished listings",
     "archive": "the vote archive",
 }
@@ -215,7 +215,7 @@ def _check_database(tx: Transaction, keys: MemberKeys | None, is_timed_out: Dead
             if len(corrupt_members) == 1
             else f"{len(corrupt_members):,} catalogs do not match their signatures.{own_note}"
         )
-        yield error_result("catalogues", message, REPAIR_ADVICE, is_repairable=True)
+        yield error_result("catalogs", message, REPAIR_ADVICE, is_repairable=True)
     if is_timed_out():
         yield note_result(
             "database",

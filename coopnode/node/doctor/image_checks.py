@@ -46,16 +46,16 @@ def check_images(
     advice = "Upload the image again on the page of each product or storefront."
     if missing:
         examples = ", ".join(sorted(missing)[:MAX_EXAMPLES]) + (", ..." if len(missing) > MAX_EXAMPLES else "")
-        yield error_result("pictures", f"Products with missing images: {len(missing):,} ({examples}).", advice)
+        yield error_result("images", f"Products with missing images: {len(missing):,} ({examples}).", advice)
     if damaged:
-        yield error_result("pictures", f"Corrupt images: {damaged:,}.", advice)
+        yield error_result("images", f"Corrupt images: {damaged:,}.", advice)
     if own_images or cached_sizes:
         own_summary = (
             f"Your images: {len(own_images):,}, "
             f"{sum(sized_image.size for sized_image in own_images.values()) / MB:,.1f} MB."
         )
         cache_summary = f"Cached images of other members: {len(cached_sizes):,}, {sum(cached_sizes) / MB:,.1f} MB."
-        yield ok_result("pictures", f"{own_summary} {cache_summary}")
+        yield ok_result("images", f"{own_summary} {cache_summary}")
 
 
 def _image_hashes(collection: str, key: bytes, value: bytes) -> list[bytes]:
@@ -66,4 +66,4 @@ def _image_hashes(collection: str, key: bytes, value: bytes) -> list[bytes]:
         fields = records.decode_record(collection, key, value)
     except ProtocolError:
         return []
-    return [*fields.get("pictures", ()), *([fields["logo"]] if "logo" in fields else [])]
+    return [*fields.get("images", ()), *([fields["logo"]] if "logo" in fields else [])]

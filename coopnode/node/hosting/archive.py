@@ -25,7 +25,7 @@ from coopnode.storage.image_store import OWN_DIRECTORY, ImageStore, get_image_pa
 
 ARCHIVED_FILES = ("keys.json", "config.toml", "columns.json", "node.db", "node.db-wal")
 REQUIRED_FILES = frozenset({"keys.json", "config.toml", "node.db"})
-IMAGES_DIR = f"pictures/{OWN_DIRECTORY}"
+IMAGES_DIR = f"images/{OWN_DIRECTORY}"
 _IMAGE_NAME = re.compile(rf"{IMAGES_DIR}/([0-9a-f]{{64}})")
 """The name of an image in an archive, independent of the on-disk layout."""
 _COPY_BUFFER_BYTES = 1024 * 1024

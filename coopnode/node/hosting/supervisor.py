@@ -234,8 +234,8 @@ def build_tenant_environment(
         "REPLICA_MAX_RECORDS": "0",
         "WORKERS": "0",
         "REQUESTS_A_MINUTE": "0",  # the host does the rate limiting, because it sees client addresses
-        "MOST_LISTINGS": str(tenant.max_listings),
-        "MOST_DISK_MB": str(tenant.max_disk_mb),
+        "MAX_LISTINGS": str(tenant.max_listings),
+        "MAX_DISK_MB": str(tenant.max_disk_mb),
         **({} if passphrase is None else {"PASSPHRASE": passphrase}),
     }
     variables |= {f"COOPNODE_{name}": value for name, value in settings.items()}

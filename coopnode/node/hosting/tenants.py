@@ -97,8 +97,8 @@ class TenantRegistry:
                 self.get_data_dir(name),
                 str(settings["member"]),
                 TenantStatus(settings["standing"]),
-                int(settings["most_listings"]),
-                int(settings["most_disk_mb"]),
+                int(settings["max_listings"]),
+                int(settings["max_disk_mb"]),
             )
         except (KeyError, ValueError, TypeError) as error:
             raise NodeError(f"{path} is damaged. Restore it from a backup.") from error
@@ -124,8 +124,8 @@ class TenantRegistry:
         settings = {
             "member": tenant.member,
             "standing": tenant.status.value,
-            "most_listings": tenant.max_listings,
-            "most_disk_mb": tenant.max_disk_mb,
+            "max_listings": tenant.max_listings,
+            "max_disk_mb": tenant.max_disk_mb,
         }
         mkdir_durably(self._path, mode=0o700)
         write_durably(self._settings_path(tenant.name), json.dumps(settings, indent=1).encode())

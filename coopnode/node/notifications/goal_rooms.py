@@ -37,7 +37,7 @@ def build_notification(
     )
     recipient, page_url, link_label = (
         "",
-        f"{url}/own/rooms/{notice.thread_id.hex()}",
+        f"{url}/admin/rooms/{notice.thread_id.hex()}",
         _("View details in your dashboard:"),
     )
     if seat != MEMBER_SEAT:
@@ -78,7 +78,7 @@ def _build_rfq_notification(
     body = {
         "id": notification_id,
         "kind": "wanted",
-        "text": f"{summary}\n\n{_('More on your own node:')} {url}/own/wanted",
+        "text": f"{summary}\n\n{_('More on your own node:')} {url}/admin/wanted",
         "coop": membership.roster.name,
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),

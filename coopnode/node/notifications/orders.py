@@ -69,7 +69,7 @@ def _build_order_notification(
     membership = context.require_membership()
     recipient, page_url, language = (
         "",
-        f"{url}/own/orders/{notice.thread_id.hex()}?side={notice.side}",
+        f"{url}/admin/orders/{notice.thread_id.hex()}?side={notice.side}",
         i18n.get_locale(),
     )
     if notice.side == GUEST_SIDE:
@@ -116,8 +116,8 @@ def _build_license_notification(context: NodeContext, notice: NotificationRow, u
     }[notice.event_kind]
     body = {
         "id": f"{notice.notification_id}.{notice.thread_id.hex()}",
-        "kind": "licence",
-        "text": f"{summary}\n\n{_('More on your own node:')} {url}/own/shops",
+        "kind": "license",
+        "text": f"{summary}\n\n{_('More on your own node:')} {url}/admin/shops",
         "coop": membership.roster.name,
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),

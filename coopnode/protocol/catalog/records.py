@@ -263,8 +263,8 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "minimum": validation.integer(1, 10**9),
     "mpn": _LABEL,
     "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
-    "picture_urls": validation.array(validate_url, 1, 16),
-    "pictures": validation.array(validation.binary(32), 1, 16),
+    "image_urls": validation.array(validate_url, 1, 16),
+    "images": validation.array(validation.binary(32), 1, 16),
     "price_minor": validation.integer(0, MAX_PRICE_MINOR),
     "price_steps": _validate_price_tiers,
     "tags": validation.array(_LABEL, 1, 32),
@@ -279,7 +279,7 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
 _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]] = {
     LISTING: (_LISTING_REQUIRED, _LISTING_OPTIONAL),
     STOCK: (
-        {"said_ms": _MS},
+        {"updated_at_ms": _MS},
         {"quantity_milli": validation.integer(0, MAX_QUANTITY_MILLI), "available": validation.boolean},
     ),
     PROFILE: (
@@ -298,7 +298,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
     ),
     STOREFRONT: (
         {"name": _NAME},
-        {"colour": validation.integer(0, 0xFFFFFF), "logo": validation.binary(32), "text": _TEXT},
+        {"color": validation.integer(0, 0xFFFFFF), "logo": validation.binary(32), "text": _TEXT},
     ),
     SECTION: (
         {"name": _NAME},
@@ -332,7 +332,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "free_from_minor": validation.integer(0, MAX_PRICE_MINOR),
             "members": validation.array(_MEMBER, 1, 256),
             "minimum_minor": validation.integer(0, MAX_PRICE_MINOR),
-            "most_g": validation.integer(1, 10**9),
+            "max_g": validation.integer(1, 10**9),
             "name": _NAME,
             "per_km_minor": validation.integer(0, MAX_PRICE_MINOR),
             "per_stop_minor": validation.integer(0, MAX_PRICE_MINOR),
@@ -364,8 +364,8 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
         {
             "closes_ms": _MS,
             "currency": validate_currency,
-            "least_packs": _COUNT,
-            "most_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "min_packs": _COUNT,
+            "max_minor": validation.integer(0, MAX_PRICE_MINOR),
             "owner": _MEMBER,
             "sku": _SKU,
             "state": validation.one_of("open", "buying", "bought", "off"),
@@ -384,7 +384,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
     # Signed by the buyer. The signature is verified by the testimonial module.
     TESTIMONIAL: ({"said": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
     RFQ: (
-        {"title": _LISTING_REQUIRED["title"], "said_ms": _MS},
+        {"title": _LISTING_REQUIRED["title"], "updated_at_ms": _MS},
         {
             "budget_minor": validation.integer(0, MAX_PRICE_MINOR),
             "currency": validate_currency,

@@ -188,7 +188,9 @@ def apply_reconvene(
             raise ProtocolError(RejectionReason.NOT_ENTITLED, "only active members can reconvene the co-op")
         before.verify_statement(call, block_context.get_identity)
         # A call cannot be older than the block that it names.
-        call_times_ms[call.member_id] = max(call.fields["said_ms"], call_times_ms.get(call.member_id, before.time_ms))
+        call_times_ms[call.member_id] = max(
+            call.fields["updated_at_ms"], call_times_ms.get(call.member_id, before.time_ms)
+        )
     needed = reconvene_quorum_size(len(before.active))
     if len(call_times_ms) < needed:
         raise ProtocolError(

@@ -224,7 +224,7 @@ STATEMENT_SCHEMAS: dict[str, StatementSchema] = {
         {"teller_epoch": _TELLER_EPOCH, "slot": _SLOT, "page": _HASH}, slot_fields=("teller_epoch", "slot", "page")
     ),
     RETURN: StatementSchema({"slot": _CHAIN_SLOT, "nonce": validation.binary(16)}),
-    RECONVENE: StatementSchema({"parent": _HASH, "said_ms": _MS}),
+    RECONVENE: StatementSchema({"parent": _HASH, "updated_at_ms": _MS}),
 }
 
 

@@ -20,7 +20,7 @@ from coopnode.protocol.messaging.messages import THREAD_ID_BYTES
 from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import compute_total
 
-LICENSE = "licence"
+LICENSE = "license"
 """Kind of license policies and of the messages that request one."""
 COMMISSION = "commission"
 """Kind of the messages in which a seller reports a commission to a storefront."""

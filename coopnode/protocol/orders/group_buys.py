@@ -43,9 +43,9 @@ class GroupBuy:
     """Member ID of the seller."""
     sku: str
     currency: str
-    most_minor: int
+    max_minor: int
     """Maximum price per piece, including shipping to the organizer."""
-    least_packs: int
+    min_packs: int
     """Minimum quantity to order from the seller."""
     closes_ms: int
     """Closing time."""
@@ -82,18 +82,18 @@ class GroupBuy:
 
         A partly filled last unit is ordered only if the organizer takes the remainder.
         """
-        needed = max(-(-requested_pieces // self.pieces), self.least_packs)
+        needed = max(-(-requested_pieces // self.pieces), self.min_packs)
         if requested_pieces and needed * self.pieces - requested_pieces <= self.spare:
             return needed
         full_units = requested_pieces // self.pieces
-        return full_units if full_units >= self.least_packs else 0
+        return full_units if full_units >= self.min_packs else 0
 
     @property
     def missing_pieces(self) -> int:
         """Number of additional pieces needed before anything is ordered."""
         if self.calculate_order_quantity(self.taken):
             return 0
-        return max(1, self.least_packs * self.pieces - self.spare - self.taken)
+        return max(1, self.min_packs * self.pieces - self.spare - self.taken)
 
 
 def parse_group_buy(value: Mapping[str, Any]) -> GroupBuy:

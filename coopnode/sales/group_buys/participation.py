@@ -42,7 +42,7 @@ def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, custom
         raise InvalidInputError("The quantity must be at least 1.")
     if group_buy.most and group_buy.taken + pieces > group_buy.most:
         raise InvalidInputError(f"Only {group_buy.most - group_buy.taken} units are left in this group buy.")
-    price_limit = PriceLimit(pieces * group_buy.most_minor, group_buy.currency)
+    price_limit = PriceLimit(pieces * group_buy.max_minor, group_buy.currency)
     items = [(entry.key, pieces)]
     return buyer.request_quote(
         mailbox, entry.organizer, items, {GROUP_BUY: entry.key}, customer, entry.checkout_id, price_limit=price_limit

@@ -226,7 +226,7 @@ def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, quan
             {**destination, FOR_GROUP_BUY: key},
             customer,
             queries.derive_checkout_id(mailbox.context.member_id, key),
-            price_limit=PriceLimit(quantity * group_buy.pieces * group_buy.most_minor, group_buy.currency),
+            price_limit=PriceLimit(quantity * group_buy.pieces * group_buy.max_minor, group_buy.currency),
         )
     except InvalidInputError:
         cancel_group_buy(mailbox, key, group_buy, "refused")
@@ -254,7 +254,7 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
     if authorization is None:  # lost in a restore from backup
         _, customer = get_own_delivery_details(mailbox)
         pieces = sum(quantity for _, quantity in order.request["items"]) * group_buy.pieces
-        price_limit = PriceLimit(pieces * group_buy.most_minor, group_buy.currency)
+        price_limit = PriceLimit(pieces * group_buy.max_minor, group_buy.currency)
         authorization = buyer.save_authorization(
             mailbox, thread_id, queries.derive_checkout_id(mailbox.context.member_id, key), customer, price_limit
         )

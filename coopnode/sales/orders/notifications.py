@@ -188,4 +188,4 @@ def get_access_token(tx: Transaction, context: NodeContext, checkout_id: bytes |
 
 
 def _token_context(checkout_id: bytes) -> str:
-    return f"link of basket {checkout_id.hex()}"
+    return f"link of cart {checkout_id.hex()}"

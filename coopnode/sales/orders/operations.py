@@ -123,7 +123,7 @@ def show_order(tx: Transaction, context: NodeContext, *, order: str, side: str =
 class PriceLimitFields(TypedDict):
     """The terms that a member accepts before there is a quote."""
 
-    most_minor: int
+    max_minor: int
     currency: str
     way: NotRequired[str]
 
@@ -153,9 +153,7 @@ def buy_from_member(
         raise NotFoundError("This member does not exist or is not currently selling.")
     context.require_member()
     mailbox = MessageBox(tx, context)
-    price_limit = (
-        None if agreed is None else PriceLimit(agreed["most_minor"], agreed["currency"], agreed.get("way", ""))
-    )
+    price_limit = None if agreed is None else PriceLimit(agreed["max_minor"], agreed["currency"], agreed.get("way", ""))
     where, person = where or {}, person or {}
     _validate_fields(where, events.EVENT_SCHEMAS[OrderEventKind.REQUEST_QUOTE][1])
     _validate_fields(person, events.PRIVATE_FIELDS)

@@ -161,7 +161,7 @@ def sync_order_stock(mailbox: MessageBox, thread_id: bytes, order: OrderState) -
             continue
         stock, now_ms = terms.get_stock(sku), context.env.now_ms()
         if "quantity_milli" in stock:
-            updated = {"quantity_milli": max(0, stock["quantity_milli"] - change), "said_ms": now_ms}
+            updated = {"quantity_milli": max(0, stock["quantity_milli"] - change), "updated_at_ms": now_ms}
             rows.append((STOCK, records.make_stock_key(sku), updated))
         # Queued for the source system. The event count in the key makes a replay idempotent.
         sale_key = f"order {thread_id.hex()} {len(order.history)} {sku}"

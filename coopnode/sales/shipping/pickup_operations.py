@@ -61,7 +61,7 @@ def list_pickup_routes(tx: Transaction, context: NodeContext) -> tuple[Json, Pos
                 for name in ("fee", "per_stop", "per_km")
             },
             "within_m": record.get("within_m"),
-            "most_g": record.get("most_g"),
+            "max_g": record.get("max_g"),
         }
         for record in route_records
         if record["kind"] == PICKUP_ROUTE_KIND and "fee_minor" in record

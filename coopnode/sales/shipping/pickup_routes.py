@@ -51,7 +51,7 @@ class PickupRouteTerms:
     def can_serve(self, locations: Sequence[GeoPointE7], grams: int, country: str) -> bool:
         """Return whether these locations, this load and this country are within the terms."""
         record = self.record
-        if grams > record.get("most_g", grams) or (country and country not in record.get("countries", (country,))):
+        if grams > record.get("max_g", grams) or (country and country not in record.get("countries", (country,))):
             return False
         if "within_m" not in record:
             return True

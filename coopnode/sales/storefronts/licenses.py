@@ -36,16 +36,16 @@ from coopnode.storage import Transaction
 from coopnode.storage.tables.notifications import DeliveryChannel
 from coopnode.storage.tables.storefronts import LicenseRequestRow, LicenseRequestStatus
 
-_KEY_PREFIX = "licence/"
+_KEY_PREFIX = "license/"
 _MAX_NAMED_MEMBERS = 3
 """How many members are named in a generated license name."""
-LICENSE_NOTIFICATION_SIDE = "licence"
+LICENSE_NOTIFICATION_SIDE = "license"
 """Distinguishes license notifications from order notifications."""
 REQUESTED, DECLINED = "asked", "declined"
 """Notification events for the seller and the requester respectively."""
 
 
-@operation("licence.grant")
+@operation("license.grant")
 def grant_license(
     tx: Transaction, context: NodeContext, *, name: str = "", members: Sequence[str] = (), said: Json
 ) -> tuple[Json, PostCommit]:
@@ -76,7 +76,7 @@ def grant_license(
     return {"name": license_name, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("licence.revoke")
+@operation("license.revoke")
 def revoke_license(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Revoke a license. Commissions on existing quotes remain due."""
     key = _make_key(name)
@@ -86,7 +86,7 @@ def revoke_license(tx: Transaction, context: NodeContext, *, name: str) -> tuple
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("licence.list", reads=True)
+@operation("license.list", reads=True)
 def list_licenses(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return granted licenses, incoming requests and outgoing requests."""
     catalog, own_member_id = CatalogReader(tx, context), context.member_id
@@ -97,7 +97,7 @@ def list_licenses(tx: Transaction, context: NodeContext) -> tuple[Json, PostComm
             granted.append(_serialize_license(value, catalog))
     requests = tx.storefronts.list_license_requests()
     return {
-        "licences": granted,
+        "licenses": granted,
         "wishes": [
             _serialize_request(request, request.curator, catalog)
             for request in requests
@@ -107,7 +107,7 @@ def list_licenses(tx: Transaction, context: NodeContext) -> tuple[Json, PostComm
             {
                 **_serialize_request(request, request.seller, catalog),
                 "state": request.status.value,
-                "licences": [
+                "licenses": [
                     _serialize_license(value, catalog)
                     for value in SellerTerms(tx, context, request.seller).list_licenses_for(own_member_id)
                 ],
@@ -118,7 +118,7 @@ def list_licenses(tx: Transaction, context: NodeContext) -> tuple[Json, PostComm
     }, PostCommit()
 
 
-@operation("licence.ask")
+@operation("license.ask")
 def request_license(
     tx: Transaction, context: NodeContext, *, member: str, front: str = "", text: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -154,7 +154,7 @@ def request_license(
     }, mailbox.post_commit
 
 
-@operation("licence.refuse")
+@operation("license.refuse")
 def decline_license_request(tx: Transaction, context: NodeContext, *, member: str, why: str) -> tuple[Json, PostCommit]:
     """Decline a member's license request."""
     curator = resolve_member(tx, context, member)

@@ -29,12 +29,12 @@ def set_storefront(
     name: str,
     text: str | None = None,
     key: str = "",
-    colour: str | None = None,
+    color: str | None = None,
     logo: bytes | None = None,
 ) -> tuple[Json, PostCommit]:
     """Create a storefront or update the one with URL slug *key*, which defaults to the slugified name.
 
-    *colour* is written as #12654a and *logo* is the SHA-256 of a stored image. None leaves a field unchanged; an empty
+    *color* is written as #12654a and *logo* is the SHA-256 of a stored image. None leaves a field unchanged; an empty
     value clears it.
     """
     slug = key.strip() or slugify(name)
@@ -44,7 +44,7 @@ def set_storefront(
         )
     existing = own_records.get_own_record(tx, context, STOREFRONT, slug.encode())
     record: dict[str, Any] = {} if existing is None else records.decode_record(STOREFRONT, slug.encode(), existing)
-    branding = {"colour": parse_color(colour) if colour else colour, "logo": logo}
+    branding = {"color": parse_color(color) if color else color, "logo": logo}
     updates = {"name": name.strip(), "text": text and text.strip(), **branding}
     record |= {field: value for field, value in updates.items() if value is not None}
     record = {field: value for field, value in record.items() if value not in ("", b"")}
@@ -79,7 +79,7 @@ def list_own_storefronts(tx: Transaction, context: NodeContext) -> tuple[Json, P
 
 def serialize_storefront(member_id: bytes, key: bytes, record: Mapping[str, Any]) -> Json:
     logo = {"logo": record["logo"].hex()} if "logo" in record else {}
-    fields = {name: record[name] for name in ("name", "text", "colour") if name in record}
+    fields = {name: record[name] for name in ("name", "text", "color") if name in record}
     return {"member": member_id.hex(), "key": key.decode(errors="replace"), **fields, **logo}
 
 

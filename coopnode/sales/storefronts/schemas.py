@@ -15,7 +15,7 @@ class StorefrontSchema(ApiResponse, frozen=True, kw_only=True):
     key: Annotated[str, describe_field("URL slug; orders refer to it in `via`.")]
     name: str
     text: str = ""
-    colour: Annotated[str, describe_field("Six-digit hex RGB color; empty for the default.")] = ""
+    color: Annotated[str, describe_field("Six-digit hex RGB color; empty for the default.")] = ""
     logo: Annotated[HexHash | None, describe_field("SHA-256 hash of the logo image.")] = None
 
 

@@ -13,7 +13,7 @@ from math import log
 from random import Random
 from typing import NamedTuple
 
-from coopnode.shopping.planner.allocation import AllocationSnapshot as HeldBasket
+from coopnode.shopping.planner.allocation import AllocationSnapshot as HeldCart
 from coopnode.shopping.planner.budget import BudgetRelaxation, find_budget_relaxations
 from coopnode.shopping.planner.penalties import compute_search_penalties
 from coopnode.shopping.planner.route import FIRST_SELLER_NODE, ImprovementEffort, PurchaserTour, TourSnapshot
@@ -55,7 +55,7 @@ class _SearchSnapshot(NamedTuple):
     """A saved search state."""
 
     relaxation: BudgetRelaxation
-    allocation: HeldBasket
+    allocation: HeldCart
     route: TourSnapshot
     shippers: list[int]
     is_open: list[bool]

@@ -217,7 +217,7 @@ def run_soak(params: SimulationParameters) -> tuple[SimulatedCluster, Simulation
             "statements": workload.statement_count,
             "restarts": workload.restarts,
             "longest_until_equal_s": worst_s,
-            "most_items_of_a_node": max_items,
+            "max_items_of_a_node": max_items,
             "memory_of_a_node_by_quarter": dict(zip(QUARTERS, sizes, strict=True)),
             "ids_remembered": seen_counts[-1],
             "rules_broken": violations,

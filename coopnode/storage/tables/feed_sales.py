@@ -105,7 +105,7 @@ class FeedSaleTable:
         """Return a feed's oldest sale that is due to be reported, or None."""
         row = self._db.execute(
             "SELECT * FROM feed_sale WHERE stands = 'waits' AND feed = ? AND next_ms <= ?"
-            " ORDER BY said_ms, rowid LIMIT 1",
+            " ORDER BY updated_at_ms, rowid LIMIT 1",
             (feed_name, now_ms),
         ).fetchone()
         return None if row is None else _parse_row(row)
@@ -128,7 +128,7 @@ class FeedSaleTable:
     def list_recent(self, feed_name: str, limit: int) -> list[FeedSaleRow]:
         """Return a feed's latest sales, newest first."""
         rows = self._db.execute(
-            "SELECT * FROM feed_sale WHERE feed = ? ORDER BY said_ms DESC, rowid DESC LIMIT ?", (feed_name, limit)
+            "SELECT * FROM feed_sale WHERE feed = ? ORDER BY updated_at_ms DESC, rowid DESC LIMIT ?", (feed_name, limit)
         )
         return [_parse_row(row) for row in rows]
 

@@ -124,28 +124,28 @@ class NotificationTable:
     def save_guest_token(self, cart_id: bytes, encrypted_token: bytes, consent: GuestEmailConsent) -> None:
         """Store a guest's encrypted access token, for the order link in emails."""
         self._db.execute(
-            "INSERT OR REPLACE INTO guest_link (basket_id, sealed, hears) VALUES (?, ?, ?)",
+            "INSERT OR REPLACE INTO guest_link (cart_id, sealed, hears) VALUES (?, ?, ?)",
             (cart_id, encrypted_token, consent),
         )
 
     def get_email_consent(self, cart_id: bytes | None) -> GuestEmailConsent:
         """Return whether the guest with this cart receives emails."""
-        row = self._db.execute("SELECT hears FROM guest_link WHERE basket_id = ?", (cart_id,)).fetchone()
+        row = self._db.execute("SELECT hears FROM guest_link WHERE cart_id = ?", (cart_id,)).fetchone()
         return GuestEmailConsent.NONE if row is None else GuestEmailConsent(row[0])
 
     def confirm_guest_email(self, cart_id: bytes) -> None:
         """Record that a guest has confirmed their email address."""
-        self._db.execute("UPDATE guest_link SET hears = ? WHERE basket_id = ?", (GuestEmailConsent.CONFIRMED, cart_id))
+        self._db.execute("UPDATE guest_link SET hears = ? WHERE cart_id = ?", (GuestEmailConsent.CONFIRMED, cart_id))
 
     def get_guest_token(self, cart_id: bytes) -> bytes | None:
         """Return a guest's encrypted access token, or None."""
-        row = self._db.execute("SELECT sealed FROM guest_link WHERE basket_id = ?", (cart_id,)).fetchone()
+        row = self._db.execute("SELECT sealed FROM guest_link WHERE cart_id = ?", (cart_id,)).fetchone()
         return None if row is None else bytes(row[0])
 
     def delete_orphaned_tokens(self) -> None:
         """Delete the access tokens whose orders no longer exist."""
         self._db.execute(
-            "DELETE FROM guest_link WHERE basket_id NOT IN (SELECT basket_id FROM trade WHERE basket_id IS NOT NULL)"
+            "DELETE FROM guest_link WHERE cart_id NOT IN (SELECT cart_id FROM trade WHERE cart_id IS NOT NULL)"
         )
 
     # Rate limit for confirmation emails

@@ -17,7 +17,7 @@ GUEST_SIDE = "guest"
 """The side of an order that this node placed on behalf of a guest."""
 _UPDATABLE_COLUMNS = (
     *("member_id", "status", "number", "title", "total_minor", "currency", "waits_for", "began_ms", "changed_ms"),
-    *("basket_id", "person", "for_guest", "heard"),
+    *("cart_id", "person", "for_guest", "heard"),
 )
 
 
@@ -176,16 +176,12 @@ class OrderTable:
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return the orders created from a cart, in the order they were placed."""
-        rows = self._db.execute(
-            "SELECT * FROM trade WHERE basket_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,)
-        )
+        rows = self._db.execute("SELECT * FROM trade WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,))
         return [_parse_row(row) for row in rows]
 
     def list_group_buy_shares(self, cart_id: bytes) -> list[OrderRow]:
         """Return the share orders of a group buy that this member organizes, in arrival order."""
-        rows = self._db.execute(
-            "SELECT * FROM trade WHERE basket_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,)
-        )
+        rows = self._db.execute("SELECT * FROM trade WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,))
         return [_parse_row(row) for row in rows]
 
     def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
@@ -297,13 +293,13 @@ class OrderTable:
     def count_guest_checkouts(self, since_ms: int) -> int:
         """Return the number of guest checkouts since *since_ms*."""
         row = self._db.execute(
-            "SELECT count(DISTINCT basket_id) FROM trade WHERE side = 'guest' AND began_ms >= ?", (since_ms,)
+            "SELECT count(DISTINCT cart_id) FROM trade WHERE side = 'guest' AND began_ms >= ?", (since_ms,)
         ).fetchone()
         return int(row[0])
 
     def revoke_guest_access(self, thread_id: bytes) -> None:
         """Detach a guest's order from its cart, so that no link leads to it."""
-        self._db.execute("UPDATE trade SET basket_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._db.execute("UPDATE trade SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
 
     def list_expired_guest_orders(self, ended_before_ms: int, inactive_before_ms: int) -> list[bytes]:
         """Return the thread IDs of guest orders that can be deleted.
@@ -314,7 +310,7 @@ class OrderTable:
         rows = self._db.execute(
             "SELECT thread FROM trade WHERE side = 'guest' AND (changed_ms < ?"
             " OR status NOT IN ('ordered', 'accepted', 'sent') AND (changed_ms < ?"
-            "  OR basket_id IS NULL AND NOT EXISTS ("
+            "  OR cart_id IS NULL AND NOT EXISTS ("
             "   SELECT 1 FROM letter JOIN outgoing USING (letter_id) WHERE letter.thread = trade.thread)))",
             (inactive_before_ms, ended_before_ms),
         )

@@ -62,7 +62,7 @@ class LicenseRequestRow:
 
 
 class StorefrontTable:
-    """Access to the `commission` and `licence_wish` tables."""
+    """Access to the `commission` and `license_wish` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -125,22 +125,22 @@ class StorefrontTable:
             request.rejection_text,
         )
         cursor = self._db.execute(
-            "INSERT INTO licence_wish VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (owner, keeper) DO UPDATE SET"
+            "INSERT INTO license_wish VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (owner, keeper) DO UPDATE SET"
             " thread = excluded.thread, storefront = excluded.storefront, text = excluded.text,"
             " at_ms = excluded.at_ms, state = excluded.state, answer = excluded.answer"
-            " WHERE excluded.at_ms > licence_wish.at_ms"
-            " OR (excluded.state = 'refused' AND licence_wish.state = 'open')",
+            " WHERE excluded.at_ms > license_wish.at_ms"
+            " OR (excluded.state = 'refused' AND license_wish.state = 'open')",
             values,
         )
         return cursor.rowcount > 0
 
     def list_license_requests(self) -> list[LicenseRequestRow]:
         """Return all license requests, oldest first."""
-        rows = self._db.execute("SELECT * FROM licence_wish ORDER BY at_ms, owner, keeper")
+        rows = self._db.execute("SELECT * FROM license_wish ORDER BY at_ms, owner, keeper")
         return [replace(LicenseRequestRow(*row), status=LicenseRequestStatus(row[6])) for row in rows]
 
     def set_license_request_status(self, seller: bytes, curator: bytes, status: LicenseRequestStatus) -> None:
         """Update the status of a license request."""
         self._db.execute(
-            "UPDATE licence_wish SET state = ? WHERE owner = ? AND keeper = ?", (status.value, seller, curator)
+            "UPDATE license_wish SET state = ? WHERE owner = ? AND keeper = ?", (status.value, seller, curator)
         )

@@ -48,10 +48,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     response["room"] is None and response["is_wanted"]
                     for response in require_operation("wanted.answers").run(tx, node.context)[0]["answers"]
                 ),
-                "wishes": len(require_operation("licence.list").run(tx, node.context)[0]["wishes"]),
+                "wishes": len(require_operation("license.list").run(tx, node.context)[0]["wishes"]),
             }
 
-        return await admin.render_page(request, "own.html", build)
+        return await admin.render_page(request, "admin/dashboard.html", build)
 
     async def show_health(request: web.Request) -> web.StreamResponse:
         """Show peer connections and replication status in non-technical terms."""
@@ -76,7 +76,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "is_hosted": bool(node.context.config.hosting_url),
             }
 
-        return await admin.render_page(request, "health.html", build)
+        return await admin.render_page(request, "admin/health.html", build)
 
-    yield admin.page_route("/own", show_dashboard)
-    yield admin.page_route("/own/health", show_health)
+    yield admin.page_route("/admin", show_dashboard)
+    yield admin.page_route("/admin/health", show_health)

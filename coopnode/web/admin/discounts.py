@@ -15,7 +15,7 @@ from coopnode.protocol.governance import parameters
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/own/discounts"
+PATH = "/admin/discounts"
 TEXT_FIELDS = ("percent", "price", "currency", "category", "tag", "from_packs", "until")
 _CRITERION_PREFIX = f"{CRITERION}:"
 
@@ -49,7 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "trouble": error_message,
             }
 
-        return await admin.render_page(request, "discounts.html", build, status=status)
+        return await admin.render_page(request, "admin/discounts.html", build, status=status)
 
     async def save_discount(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a discount."""

@@ -16,7 +16,7 @@ from coopnode.inventory.feeds.models import FeedKind, MissingProductPolicy
 from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-FEEDS_PATH = "/own/feeds"
+FEEDS_PATH = "/admin/feeds"
 RUNS_SHOWN = 30
 _NAME_PATTERN = "{name:[a-z0-9-]+}"
 _FIELDS = ("name", "address", "kind", "missing")
@@ -42,7 +42,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "kinds": get_source_labels(),
             "missing": get_missing_policy_labels(),
         }
-        return await admin.render_page(request, "feeds.html", lambda *_: values, status=status)
+        return await admin.render_page(request, "admin/feeds.html", lambda *_: values, status=status)
 
     async def add_feed(request: web.Request, form: Form) -> web.StreamResponse:
         """Add a feed and start its first run."""
@@ -62,7 +62,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render_feed(request: web.Request, extra: Json) -> web.StreamResponse:
         result = await admin.run_operation("feed.log", name=request.match_info["name"], limit=RUNS_SHOWN)
         values = {"feed": result, "kinds": get_source_labels(), "missing": get_missing_policy_labels(), **extra}
-        return await admin.render_page(request, "feed.html", lambda *_: values)
+        return await admin.render_page(request, "admin/feed.html", lambda *_: values)
 
     async def handle_feed_action(request: web.Request, form: Form) -> web.StreamResponse:
         """Dry-run, run, accept, pause, resume or remove a feed, according to the `do` field."""

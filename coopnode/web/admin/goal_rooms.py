@@ -18,7 +18,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.rendering import goal_room_forms
 
-PATH = "/own/rooms"
+PATH = "/admin/rooms"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -45,7 +45,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "link_of": find_guest_link(tx, guests, request.query.get("link", "")),
             }
 
-        return await admin.render_page(request, "rooms.html", build, status=status)
+        return await admin.render_page(request, "admin/goal_rooms.html", build, status=status)
 
     def find_guest_link(tx: Transaction, guests: Iterable[Json], guest_key: str) -> Json | None:
         """Return the guest identified by `guest_key` (room and seat) together with their private link."""
@@ -82,7 +82,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 tx, node.context, catalog, room, f"{PATH}/{room}", form, error_message, link_seat=link_seat
             )
 
-        return await admin.render_page(request, "room.html", build, status=status)
+        return await admin.render_page(request, "goal_room.html", build, status=status)
 
     async def post_action(request: web.Request, form: Form) -> web.StreamResponse:
         """Perform the room action named by `act`."""
@@ -142,7 +142,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     yield admin.page_route(PATH, list_rooms)
     yield admin.form_route(PATH, create_room)
-    yield admin.form_route("/own/dates", renew_calendar_url)
+    yield admin.form_route("/admin/dates", renew_calendar_url)
     yield admin.page_route(f"{PATH}/{{room}}", show_room)
     yield admin.page_route(f"{PATH}/{{room}}/export", export_room)
     yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar)

@@ -74,7 +74,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "trouble": error_message,
             }
 
-        return await admin.render_page(request, "propose.html", build, status=400 if error_message else 200)
+        return await admin.render_page(request, "admin/new_proposal.html", build, status=400 if error_message else 200)
 
     async def submit_proposal(request: web.Request, form: Form) -> web.StreamResponse:
         """Submit a proposal."""
@@ -101,11 +101,11 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, form, str(error))
         return _redirect_to_proposal(proposal["id"], "proposed")
 
-    yield admin.form_route("/own/votes/{id:[0-9a-f]+}/ballot", cast_ballot)
-    yield admin.form_route("/own/votes/{id:[0-9a-f]+}/second", second_proposal)
-    yield admin.form_route("/own/votes/{id:[0-9a-f]+}/comment", post_comment)
-    yield admin.page_route("/own/propose", show_proposal_form)
-    yield admin.form_route("/own/propose", submit_proposal)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/second", second_proposal)
+    yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/comment", post_comment)
+    yield admin.page_route("/admin/propose", show_proposal_form)
+    yield admin.form_route("/admin/propose", submit_proposal)
 
 
 def get_participation(tx: Transaction, context: NodeContext, governance: GovernanceView, proposal_id: bytes) -> Json:

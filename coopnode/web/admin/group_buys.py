@@ -14,7 +14,7 @@ from coopnode.core.rpc import require_operation
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/own/pools"
+PATH = "/admin/pools"
 TEXT_FIELDS = ("member", "sku", "title", "price_each", "text")
 NUMBER_DEFAULTS = {"pieces": 1, "least": 1, "days": 14, "own": 0, "spare": 0}
 """Numeric fields and their values when left empty."""
@@ -52,7 +52,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "trouble": error_message,
             }
 
-        return await admin.render_page(request, "pools.html", build, status=status)
+        return await admin.render_page(request, "admin/group_buys.html", build, status=status)
 
     async def create_group_buy(request: web.Request, form: Form) -> web.StreamResponse:
         """Open a group buy."""

@@ -11,7 +11,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/own/guides"
+PATH = "/admin/guides"
 TEXT_FIELDS = ("title", "text", "name", "language", "note")
 
 
@@ -40,7 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "after_ms": form.get("after_ms", "0"),
             "trouble": error_message,
         }
-        return await admin.render_page(request, "editor.html", lambda *_: values, status=status)
+        return await admin.render_page(request, "admin/guide_editor.html", lambda *_: values, status=status)
 
     async def save_guide(request: web.Request, form: Form) -> web.StreamResponse:
         """Publish a new guide or a new version."""

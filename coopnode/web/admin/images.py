@@ -21,9 +21,9 @@ from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.middleware import csrf
 
-LISTING_FORM_PATH = "/own/stock/article"
+LISTING_FORM_PATH = "/admin/stock/article"
 _CHUNK_BYTES, _MAX_FIELD_BYTES = 256 * 1024, 400
-_IMAGE_FIELDS = ("pictures", "picture_urls")
+_IMAGE_FIELDS = ("images", "image_urls")
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -33,7 +33,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     @cache
     def get_image_store() -> ImageStore:
         return ImageStore(
-            admin.node.context.data_dir.images, max_own_bytes=admin.node.context.config.most_own_pictures_mb * MB
+            admin.node.context.data_dir.images, max_own_bytes=admin.node.context.config.max_own_images_mb * MB
         )
 
     def store_image(data: bytes) -> bytes:
@@ -43,7 +43,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def upload_listing_image(request: web.Request) -> web.StreamResponse:
         """Replace a listing's image."""
         sku, digest = await store_upload(request)
-        await set_listing_images(sku, {"pictures": [digest]})
+        await set_listing_images(sku, {"images": [digest]})
         return see_other(LISTING_FORM_PATH, sku=sku, done="saved")
 
     async def upload_logo(request: web.Request) -> web.StreamResponse:
@@ -54,7 +54,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if storefront is None:
             raise NotFoundError("Storefront not found.")
         await admin.run_operation("storefront.set", key=key, name=storefront["name"], logo=digest)
-        return see_other(f"/own/shops/{key}", done="saved")
+        return see_other(f"/admin/shops/{key}", done="saved")
 
     async def store_upload(request: web.Request) -> tuple[str, bytes]:
         """Store the uploaded image and return its target (SKU or storefront key) and hash."""
@@ -73,9 +73,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         other_fields = {name: value for name, value in listing.items() if name not in _IMAGE_FIELDS}
         await admin.run_operation("stock.add", sku=sku, listing=other_fields | image_fields)
 
-    yield web.post("/own/stock/picture", upload_listing_image)
-    yield web.post("/own/shops/logo", upload_logo)
-    yield admin.form_route("/own/stock/picture/remove", remove_listing_image)
+    yield web.post("/admin/stock/image", upload_listing_image)
+    yield web.post("/admin/shops/logo", upload_logo)
+    yield admin.form_route("/admin/stock/image/remove", remove_listing_image)
 
 
 async def _receive_upload(request: web.Request, session_token: str) -> tuple[str, bytes]:

@@ -27,7 +27,7 @@ from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.api import catalog
 
 LISTINGS_PER_PAGE = 50
-INVENTORY_PATH = "/own/stock"
+INVENTORY_PATH = "/admin/stock"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -40,7 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         result = await admin.run_operation("stock.list", limit=LISTINGS_PER_PAGE, offset=offset, text=text)
         return await admin.render_page(
             request,
-            "stock.html",
+            "admin/inventory.html",
             lambda *_: {**result, "q": text, "limit": LISTINGS_PER_PAGE, "exports": inventory_export.EXPORT_CHOICES},
         )
 
@@ -97,7 +97,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "found": product_info,
             }
 
-        return await admin.render_page(request, "article.html", build, status=status)
+        return await admin.render_page(request, "admin/product_form.html", build, status=status)
 
     async def save_listing(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a listing."""
@@ -133,7 +133,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 FIELDS = (
     *("sku", "title", "price", "currency", "quantity", "text", "category", "brand", "unit", "pack", "gtin", "tax"),
     *("tax_included", "minimum", "tags", "url", "attributes"),
-    "picture",
+    "image",
 )
 """The fields of the listing form."""
 
@@ -187,8 +187,8 @@ def _prefill_from_product(product_info: BarcodeLookupResult) -> Json:
         values["category"] = " > ".join(attributes["category"])
     if "pack_milli" in attributes:
         values["pack"] = money.format_milli(attributes["pack_milli"])
-    if "picture_urls" in attributes:
-        values["picture"] = attributes["picture_urls"][0]
+    if "image_urls" in attributes:
+        values["image"] = attributes["image_urls"][0]
     return values
 
 
@@ -217,8 +217,8 @@ def _parse_listing_form(form: Form, before: Json) -> Json:
     ):
         if values[name]:
             listing[field] = parse(values[name])
-    if values["picture"] and (urls := fields.filter_urls([values["picture"]])):
-        listing["picture_urls"] = urls
+    if values["image"] and (urls := fields.filter_urls([values["image"]])):
+        listing["image_urls"] = urls
     if "tax_bp" in listing:
         listing["tax_included"] = bool(values["tax_included"])
     elif not (values["tax_included"] or before.get("tax_included", True)):

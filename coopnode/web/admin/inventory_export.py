@@ -45,4 +45,4 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     await response.write(chunk)
         return response
 
-    yield admin.page_route("/own/stock/export", export_inventory)
+    yield admin.page_route("/admin/stock/export", export_inventory)

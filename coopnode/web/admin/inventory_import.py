@@ -62,7 +62,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(request: web.Request, values: Json, status: int = 200) -> web.Response:
         fields = {"fields": column_mapping.FIELD_LABELS}
         return await admin.render_page(
-            request, "import.html", lambda *_: _DEFAULT_CONTEXT | fields | values, status=status
+            request, "admin/inventory_import.html", lambda *_: _DEFAULT_CONTEXT | fields | values, status=status
         )
 
     async def upload_file(request: web.Request) -> web.StreamResponse:
@@ -150,9 +150,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             await admin.run_operation("import.begin")
             return False, preview
 
-    yield admin.page_route("/own/stock/import", show_upload_form)
-    yield web.post("/own/stock/import", upload_file)
-    yield admin.form_route("/own/stock/import/go-on", continue_import)
+    yield admin.page_route("/admin/stock/import", show_upload_form)
+    yield web.post("/admin/stock/import", upload_file)
+    yield admin.form_route("/admin/stock/import/go-on", continue_import)
 
 
 def _get_column_mapping(admin: AdminAuth, file: Path) -> Json:

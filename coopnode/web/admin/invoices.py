@@ -15,7 +15,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.shop import invoices
 
-PATH = "/own/papers"
+PATH = "/admin/papers"
 TEXT_FIELDS = (
     *("name", "address", "postcode", "city", "country", "email", "phone", "vat_id", "tax_number", "registration"),
     *("exempt", "exempt_code", "peppol", "abroad", "reverse", "holder", "iban", "bic", "note", "prefix"),
@@ -40,7 +40,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             else {name: form.get(name, "") for name in (*TEXT_FIELDS, "days", "automatic", "exports")}
         )
         values = {"one": fields, "seller": settings["seller"], "lacks": settings["lacks"], "trouble": error_message}
-        return await admin.render_page(request, "letterhead.html", lambda *_: values, status=status)
+        return await admin.render_page(request, "admin/invoice_settings.html", lambda *_: values, status=status)
 
     async def save_settings(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the invoice settings."""
@@ -58,7 +58,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_document(request: web.Request) -> web.StreamResponse:
         """Show an order document for `side`, or download it with `format=ubl`."""
         order, side = request.match_info["order"], request.query.get("side", "")
-        order_path = f"/own/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")
+        order_path = f"/admin/orders/{order}" + (f"?side={side}" if side in set(OrderSide) else "")
 
         def find_thread_id(tx: Transaction) -> bytes:
             return order_operations.find_order(tx, order, side).thread_id
@@ -71,10 +71,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Void an invoice so that it can be reissued."""
         order = request.match_info["order"]
         await admin.run_operation("order.retract", order=order, invoice=request.match_info["number"])
-        return see_other(f"/own/orders/{order}", side=OrderSide.SELLER.value, done="stepped")
+        return see_other(f"/admin/orders/{order}", side=OrderSide.SELLER.value, done="stepped")
 
     yield admin.page_route(PATH, show_settings)
     yield admin.form_route(PATH, save_settings)
-    yield admin.form_route("/own/orders/{order}/invoice/{number}/retract", void_invoice)
-    yield admin.page_route("/own/orders/{order}/{paper:order|confirmation}", show_document)
-    yield admin.page_route("/own/orders/{order}/{paper:parcel|invoice|credit}/{number}", show_document)
+    yield admin.form_route("/admin/orders/{order}/invoice/{number}/retract", void_invoice)
+    yield admin.page_route("/admin/orders/{order}/{paper:order|confirmation}", show_document)
+    yield admin.page_route("/admin/orders/{order}/{paper:parcel|invoice|credit}/{number}", show_document)

@@ -19,7 +19,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.middleware import csrf, sessions
 
-ADMIN_HOME = "/own"
+ADMIN_HOME = "/admin"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -47,7 +47,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "is_open": _is_insecure_connection(request, node.context.config.public_url),
             }
 
-        response = await admin.render_page(request, "login.html", build, status=status)
+        response = await admin.render_page(request, "admin/login.html", build, status=status)
         response.headers["Cache-Control"] = "no-store"
         return response
 
@@ -116,7 +116,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             ]
             return {"sessions": rows, "has_passphrase": sessions.has_passphrase(tx)}
 
-        return await admin.render_page(request, "browsers.html", build)
+        return await admin.render_page(request, "admin/sessions.html", build)
 
     async def revoke_session(_request: web.Request, form: Form) -> web.StreamResponse:
         """End another session."""
@@ -125,26 +125,26 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         except ValueError:
             raise NodeError("This session has already ended.") from None
         await node.write(lambda tx: tx.sessions.delete(token_hash))
-        return see_other("/own/browsers", done="ended")
+        return see_other("/admin/browsers", done="ended")
 
     async def set_passphrase(_request: web.Request, form: Form) -> web.StreamResponse:
         """Set or remove the login passphrase."""
         passphrase = form.get("passphrase", "")
         await node.write(sessions.set_passphrase, node.context.env, passphrase)
-        return see_other("/own/browsers", done="passphrase" if passphrase else "no_passphrase")
+        return see_other("/admin/browsers", done="passphrase" if passphrase else "no_passphrase")
 
     yield web.get("/login", show_login)
     yield web.get("/login/{token}", show_login)
     yield web.post("/login", log_in)
-    yield admin.form_route("/own/leave", log_out)
-    yield admin.page_route("/own/browsers", show_sessions)
-    yield admin.form_route("/own/browsers/end", revoke_session)
-    yield admin.form_route("/own/passphrase", set_passphrase)
+    yield admin.form_route("/admin/leave", log_out)
+    yield admin.page_route("/admin/browsers", show_sessions)
+    yield admin.form_route("/admin/browsers/end", revoke_session)
+    yield admin.form_route("/admin/passphrase", set_passphrase)
 
 
 def _get_safe_next_path(path: str) -> str:
     """Return the post-login redirect target, restricted to admin and voting pages."""
-    return path if path == ADMIN_HOME or path.startswith(("/own/", "/own?", "/votes/")) else ADMIN_HOME
+    return path if path == ADMIN_HOME or path.startswith(("/admin/", "/admin?", "/votes/")) else ADMIN_HOME
 
 
 def _get_tenant_name(config: NodeConfig) -> str:

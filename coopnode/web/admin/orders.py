@@ -20,7 +20,7 @@ from coopnode.web.admin import order_forms
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.api import catalog
 
-PATH = "/own/orders"
+PATH = "/admin/orders"
 ORDERS_PER_PAGE = 30
 EXPORT_BATCH_SIZE = 200
 
@@ -41,7 +41,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             offset=offset,
         )
         values = {**result, "asked": filters, "limit": ORDERS_PER_PAGE}
-        return await admin.render_page(request, "orders.html", lambda *_: values)
+        return await admin.render_page(request, "admin/orders.html", lambda *_: values)
 
     async def show_order(request: web.Request) -> web.StreamResponse:
         """Show an order and mark it as read. `reply` prefills the message with a saved reply."""
@@ -64,7 +64,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "trouble": error_message,
             "is_fetched": (order["delivery"] or {}).get("way") == ShippingKind.PICKUP or bool(order["fetched_by"]),
         }
-        return await admin.render_page(request, "order.html", lambda *_: values, status=status)
+        return await admin.render_page(request, "admin/order.html", lambda *_: values, status=status)
 
     async def post_order_event(request: web.Request, form: Form) -> web.StreamResponse:
         """Add the event named by `step` to an order."""
@@ -90,7 +90,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_pick_list(request: web.Request) -> web.StreamResponse:
         """Show the outstanding quantities of all accepted orders, by product."""
         result = await admin.run_operation("order.pick")
-        return await admin.render_page(request, "pick.html", lambda *_: result)
+        return await admin.render_page(request, "admin/pick_list.html", lambda *_: result)
 
     async def export_orders(request: web.Request) -> web.StreamResponse:
         """Download orders as CSV, one row per line item. Query parameters: `side`, `show`, `q`."""
@@ -124,7 +124,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         name = request.query.get("name", "")
         selected = next((reply for reply in result["replies"] if reply["name"] == name), {"name": "", "text": ""})
         values: Json = {**result, "one": {**selected, **form}, "trouble": error_message}
-        return await admin.render_page(request, "replies.html", lambda *_: values, status=status)
+        return await admin.render_page(request, "admin/saved_replies.html", lambda *_: values, status=status)
 
     async def save_reply(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a saved reply."""

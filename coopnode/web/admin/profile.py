@@ -39,7 +39,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 **testimonial_operations.serialize_received_testimonials(tx, admin.node.context, catalog),
             }
 
-        return await admin.render_page(request, "profile.html", build, status=status)
+        return await admin.render_page(request, "admin/profile.html", build, status=status)
 
     async def save_profile(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the shop's profile."""
@@ -52,17 +52,17 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def publish_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
         """Publish a buyer's testimonial."""
         await admin.run_operation("reference.publish", key=form.get("key", ""))
-        return see_other("/own/profile", done="saved")
+        return see_other("/admin/profile", done="saved")
 
     async def hide_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
         """Unpublish a testimonial."""
         await admin.run_operation("reference.hide", key=form.get("key", ""))
-        return see_other("/own/profile", done="gone")
+        return see_other("/admin/profile", done="gone")
 
-    yield admin.page_route("/own/profile", show_profile)
-    yield admin.form_route("/own/profile", save_profile)
-    yield admin.form_route("/own/references", publish_testimonial)
-    yield admin.form_route("/own/references/hide", hide_testimonial)
+    yield admin.page_route("/admin/profile", show_profile)
+    yield admin.form_route("/admin/profile", save_profile)
+    yield admin.form_route("/admin/references", publish_testimonial)
+    yield admin.form_route("/admin/references/hide", hide_testimonial)
 
 
 def _to_form_values(profile: Json, name: str) -> Json:

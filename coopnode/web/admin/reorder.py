@@ -14,7 +14,7 @@ from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.admin.inventory import parse_stock_quantity
 from coopnode.web.services.shopping import ShoppingService
 
-PATH = "/own/reorder"
+PATH = "/admin/reorder"
 
 
 def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.RouteDef]:
@@ -32,7 +32,7 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
         rule = submitted or next((listing for listing in result["articles"] if listing["sku"] == sku), {"sku": sku})
         fields = {name: rule.get(name, "") for name in ("sku", "point", "lot", "line")}
         values = {**result, "matches": matches, "one": fields, "trouble": error_message}
-        return await admin.render_page(request, "reorder.html", lambda *_unused: values, status=status)
+        return await admin.render_page(request, "admin/reorder.html", lambda *_unused: values, status=status)
 
     async def show_low_stock(request: web.Request) -> web.StreamResponse:
         """Show low-stock products and who sells them. `sku` prefills the form."""

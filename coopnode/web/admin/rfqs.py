@@ -18,8 +18,8 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 _ = i18n._
-PATH = "/own/wanted"
-ROOMS_PATH = "/own/rooms"
+PATH = "/admin/wanted"
+ROOMS_PATH = "/admin/rooms"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -31,7 +31,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, _shelf: CatalogReader) -> Json:
             return require_operation("wanted.answers").run(tx, admin.node.context)[0]
 
-        return await admin.render_page(request, "answers.html", build)
+        return await admin.render_page(request, "admin/rfq_responses.html", build)
 
     async def publish_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Publish a request to all members."""

@@ -12,7 +12,7 @@ from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/own/delivery"
+PATH = "/admin/delivery"
 FIELDS = ("name", "fee", "free_from", "minimum", "currency", "within_km", "countries", "days_least", "days_most")
 MAX_DISTANCE_KM = 21_000
 
@@ -32,7 +32,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         values = dict(form) if form is not None else _to_form_values(selected, admin.node.context.config.currency)
         fields = {name: values.get(name, "") for name in FIELDS}
         return await admin.render_page(
-            request, "delivery.html", lambda *_: {**result, "one": fields, "trouble": error_message}, status=status
+            request,
+            "admin/shipping.html",
+            lambda *_: {**result, "one": fields, "trouble": error_message},
+            status=status,
         )
 
     async def save_shipping_method(request: web.Request, form: Form) -> web.StreamResponse:

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/own/lists"
+PATH = "/admin/lists"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -17,7 +17,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def show_lists(request: web.Request) -> web.StreamResponse:
         """Show the saved lists."""
         result = await admin.run_operation("list.show")
-        return await admin.render_page(request, "lists.html", lambda *_: result)
+        return await admin.render_page(request, "admin/shopping_lists.html", lambda *_: result)
 
     async def save_list(_: web.Request, form: Form) -> web.StreamResponse:
         """Save a list under a name."""

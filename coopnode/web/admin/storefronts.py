@@ -21,7 +21,7 @@ from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/own/shops"
+PATH = "/admin/shops"
 ADD_PRODUCT_PATH = f"{PATH}/goods"
 DAY_MS = 86_400_000
 LICENSE_FIELDS = ("name", "members", "commission", "category", "tag", "countries", "until")
@@ -40,20 +40,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     ) -> web.StreamResponse:
         values = {
             **await admin.run_operation("storefront.list"),
-            **await admin.run_operation("licence.list"),
+            **await admin.run_operation("license.list"),
             **await admin.run_operation("storefront.earned"),
             "one": {name: form.get(name, "") for name in LICENSE_FIELDS},
             "trouble": error_message,
         }
-        return await admin.render_page(request, "shops.html", lambda *_: values, status=status)
+        return await admin.render_page(request, "admin/storefronts.html", lambda *_: values, status=status)
 
     async def save_storefront(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a storefront."""
         values = {name: form.get(f"front_{name}", "").replace("\r\n", "\n") for name in ("key", "name", "text")}
-        color = form.get("front_colour") if "front_tinted" in form or "front_colour" not in form else ""
+        color = form.get("front_color") if "front_tinted" in form or "front_color" not in form else ""
         try:
             logo = b"" if "front_plain" in form else None
-            saved = await admin.run_operation("storefront.set", **values, colour=color, logo=logo)
+            saved = await admin.run_operation("storefront.set", **values, color=color, logo=logo)
         except NodeError as error:
             return await render_overview(request, form, translate_message(str(error)), 400)
         return see_other(f"{PATH}/{saved['key']}" if values["key"] else f"/shop/{saved['key']}")
@@ -68,7 +68,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         members = [member.strip() for member in form.get("members", "").split(",") if member.strip()]
         try:
             await admin.run_operation(
-                "licence.grant", name=form.get("name", ""), members=members, said=_parse_license_form(form)
+                "license.grant", name=form.get("name", ""), members=members, said=_parse_license_form(form)
             )
         except NodeError as error:
             return await render_overview(request, form, translate_message(str(error)), 400)
@@ -76,13 +76,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def revoke_license(_: web.Request, form: Form) -> web.StreamResponse:
         """Revoke a license."""
-        await admin.run_operation("licence.revoke", name=form.get("name", ""))
+        await admin.run_operation("license.revoke", name=form.get("name", ""))
         return see_other(PATH, done="gone")
 
     async def decline_license_request(request: web.Request, form: Form) -> web.StreamResponse:
         """Decline a license request."""
         try:
-            await admin.run_operation("licence.refuse", member=form.get("member", ""), why=form.get("why", ""))
+            await admin.run_operation("license.refuse", member=form.get("member", ""), why=form.get("why", ""))
         except NodeError as error:
             return await render_overview(request, {}, translate_message(str(error)), 400)
         return see_other(PATH, done="answered")
@@ -103,7 +103,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     ) -> web.StreamResponse:
         result = await admin.run_operation("section.list", front=key)
         return await admin.render_page(
-            request, "front.html", lambda *_: {**result, "trouble": error_message}, status=status
+            request, "admin/storefront.html", lambda *_: {**result, "trouble": error_message}, status=status
         )
 
     async def edit_section(request: web.Request, form: Form) -> web.StreamResponse:
@@ -141,7 +141,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         ]
         license_requests = [
             license_request
-            for license_request in (await admin.run_operation("licence.list"))["own_wishes"]
+            for license_request in (await admin.run_operation("license.list"))["own_wishes"]
             if license_request["member"] == member
         ]
 
@@ -159,7 +159,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "trouble": error_message,
             }
 
-        return await admin.render_page(request, "goods.html", build, status=status)
+        return await admin.render_page(request, "admin/storefront_item.html", build, status=status)
 
     async def add_product(request: web.Request, form: Form) -> web.StreamResponse:
         """Add a listing to a section. `place` is storefront/section; with no section, one named `new` is created."""
@@ -182,18 +182,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Request a license from a seller."""
         member, sku = form.get("member", ""), form.get("sku", "")
         try:
-            await admin.run_operation("licence.ask", member=member, text=form.get("text", "").replace("\r\n", "\n"))
+            await admin.run_operation("license.ask", member=member, text=form.get("text", "").replace("\r\n", "\n"))
         except NodeError as error:
             return await render_add_product(request, member, sku, translate_message(str(error)), 400)
         return see_other(ADD_PRODUCT_PATH, member=member, sku=sku, done="asked")
 
     yield admin.page_route(PATH, show_overview)
-    yield admin.form_route("/own/storefront", save_storefront)
-    yield admin.form_route("/own/storefront/remove", remove_storefront)
-    yield admin.form_route(f"{PATH}/licence", grant_license)
-    yield admin.form_route(f"{PATH}/licence/revoke", revoke_license)
-    yield admin.form_route(f"{PATH}/licence/refuse", decline_license_request)
-    yield admin.form_route(f"{PATH}/licence/ask", request_license)
+    yield admin.form_route("/admin/storefront", save_storefront)
+    yield admin.form_route("/admin/storefront/remove", remove_storefront)
+    yield admin.form_route(f"{PATH}/license", grant_license)
+    yield admin.form_route(f"{PATH}/license/revoke", revoke_license)
+    yield admin.form_route(f"{PATH}/license/refuse", decline_license_request)
+    yield admin.form_route(f"{PATH}/license/ask", request_license)
     yield admin.form_route(f"{PATH}/paid", mark_commission_paid)
     yield admin.page_route(ADD_PRODUCT_PATH, show_add_product)
     yield admin.form_route(ADD_PRODUCT_PATH, add_product)

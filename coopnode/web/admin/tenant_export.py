@@ -19,7 +19,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form
 from coopnode.web.middleware import sessions
 
-MOVE_PATH = "/own/move"
+MOVE_PATH = "/admin/move"
 HOST_COMMAND_HEADER = "Coopnode-Ask-Host"
 """Response header that carries a command to the host, which strips it: `EXPORT_COMMAND` and a code, or
 `CLOSE_COMMAND`.
@@ -51,7 +51,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         def build(tx: Transaction, _shelf: CatalogReader) -> Json:
             return {"code": code, "is_fresh": is_recent_login(tx, admin.get_session_token(request))}
 
-        return await admin.render_page(request, "move.html", build)
+        return await admin.render_page(request, "admin/tenant_export.html", build)
 
     async def request_export(request: web.Request, form: Form) -> web.StreamResponse:
         """Ask the host to send the archive."""

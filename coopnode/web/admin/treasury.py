@@ -15,7 +15,7 @@ from coopnode.storage import Transaction
 from coopnode.treasury.journal_export import JournalFormat as Journal
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/own/purse"
+PATH = "/admin/treasury"
 TEXT_FIELDS = ("currency", "member", "name", "period", "vote", "text", "day", "until", "link")
 _FILE_EXTENSIONS = {Journal.CSV: "csv", Journal.HLEDGER: "journal", Journal.BEANCOUNT: "beancount"}
 
@@ -30,7 +30,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.StreamResponse:
         period = request.query.get("period", "")
-        report = await admin.run_operation("purse.show", period=period)
+        report = await admin.run_operation("treasury.show", period=period)
         member_hex = node.context.member_id.hex()
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -52,13 +52,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "trouble": error_message,
             }
 
-        return await admin.render_page(request, "purse.html", build, status=status)
+        return await admin.render_page(request, "admin/treasury.html", build, status=status)
 
     async def record_entry(request: web.Request, form: Form) -> web.StreamResponse:
         """Record a journal entry (treasurer only)."""
         fields = {name: form.get(name, "") for name in TEXT_FIELDS}
         try:
-            await admin.run_operation("purse.book", what=form.get("what", ""), amount=form.get("amount", ""), **fields)
+            await admin.run_operation(
+                "treasury.book", what=form.get("what", ""), amount=form.get("amount", ""), **fields
+            )
         except NodeError as error:
             return await render(request, form, str(error), 400)
         return see_other(PATH, done="booked")
@@ -67,7 +69,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Set this node's monthly running cost."""
         try:
             fields = {name: form.get(name, "") for name in ("amount", "currency")}
-            await admin.run_operation("purse.cost", **fields)
+            await admin.run_operation("treasury.cost", **fields)
         except NodeError as error:
             return await render(request, {}, str(error), 400)
         return see_other(PATH, done="cost")
@@ -77,7 +79,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         export_format = request.query.get("form", Journal.CSV.value)
         if export_format not in set(Journal):
             raise InvalidInputError(f"Unknown journal format. Available formats: {', '.join(Journal)}.")
-        result = await admin.run_operation("purse.export", form=export_format, period=request.query.get("period", ""))
+        result = await admin.run_operation(
+            "treasury.export", form=export_format, period=request.query.get("period", "")
+        )
         content_type = "text/csv" if export_format == Journal.CSV else "text/plain"
         disposition = f'attachment; filename="treasury.{_FILE_EXTENSIONS[Journal(export_format)]}"'
         return web.Response(

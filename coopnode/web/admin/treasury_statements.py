@@ -9,7 +9,7 @@ from aiohttp import web
 from coopnode.common.errors import NodeError
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/own/purse/bill"
+PATH = "/admin/treasury/bill"
 CSV = "csv"
 
 
@@ -20,7 +20,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the statement for `period` and `member`, or download all of them with `format=csv`."""
         period = request.query.get("period", "")
         if request.query.get("format") == CSV:
-            result = await admin.run_operation("purse.bills", period=period)
+            result = await admin.run_operation("treasury.bills", period=period)
             headers = {"Content-Disposition": 'attachment; filename="bills.csv"'}
             return web.Response(text=result["text"], content_type="text/csv", headers=headers)
         return await render(request, period, request.query.get("member", ""), "")
@@ -28,20 +28,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, period: str, member: str, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        statement = await admin.run_operation("purse.bill", period=period, member=member)
+        statement = await admin.run_operation("treasury.bill", period=period, member=member)
         values = {
             **statement,
             "trouble": error_message,
             "before": _shift_month(statement["first"], -1),
             "after": _shift_month(statement["last"], 1),
         }
-        return await admin.render_page(request, "bill.html", lambda *_: values, status=status)
+        return await admin.render_page(request, "admin/treasury_statement.html", lambda *_: values, status=status)
 
     async def mark_paid(request: web.Request, form: Form) -> web.StreamResponse:
         """Mark a statement as paid (treasurer only). Fields: `member`, `period`, `currency`, and the total `seen`."""
         arguments = {name: form.get(name, "") for name in ("member", "period", "currency", "seen")}
         try:
-            await admin.run_operation("purse.settle", **arguments)
+            await admin.run_operation("treasury.settle", **arguments)
         except NodeError as error:
             return await render(request, arguments["period"], "", str(error), 400)
         return see_other(PATH, period=arguments["period"], done="booked")

@@ -215,16 +215,16 @@ SHOPPING_LIST_PLAN = ApiEndpoint(
     body_type=shopping_schemas.TripPlanRequest,
 )
 CART_ESTIMATE = ApiEndpoint(
-    "basket_estimate",
-    "/api/v1/baskets/estimate",
+    "cart_estimate",
+    "/api/v1/carts/estimate",
     "Estimate the cost of a multi-seller cart, including shipping.",
     sales_schemas.CartEstimateResponse,
     request_media_types=(JSON,),
     body_type=sales_schemas.CartEstimateRequest,
 )
 CHECKOUT = ApiEndpoint(
-    "basket_send",
-    "/api/v1/baskets",
+    "cart_send",
+    "/api/v1/carts",
     "Check out as a guest, placing one order per seller.",
     sales_schemas.CheckoutResponse,
     request_media_types=(JSON,),
@@ -233,14 +233,14 @@ CHECKOUT = ApiEndpoint(
     can_return_404=True,
 )
 CHECKOUT_ORDERS = ApiEndpoint(
-    "basket_follow",
+    "cart_follow",
     "/api/v1/orders/{link}",
     "Get the orders of a checkout.",
     sales_schemas.CheckoutResponse,
     can_return_404=True,
 )
 ORDER_EVENT = ApiEndpoint(
-    "basket_say",
+    "cart_say",
     "/api/v1/orders/{link}",
     "Submit an order event as the buyer.",
     sales_schemas.CheckoutResponse,

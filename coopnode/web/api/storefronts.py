@@ -58,7 +58,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
 
 
 def _format_storefront(storefront: Json) -> Json:
-    return storefront | ({"colour": f"{storefront['colour']:06x}"} if "colour" in storefront else {})
+    return storefront | ({"color": f"{storefront['color']:06x}"} if "color" in storefront else {})
 
 
 def _format_section(section: Json) -> Json:

@@ -34,7 +34,7 @@ class PeerStatusSnapshot:
         """A hash that changes when a throttle or ban starts or ends."""
         entries = [
             *((entry.author, entry.kind) for entry in self.waiting),
-            *((head.stream.member_id, "catalogue") for head in self.too_large),
+            *((head.stream.member_id, "catalog") for head in self.too_large),
             *((member_id, ban.detail) for member_id, ban in self.dropped),
         ]
         return hashlib.sha256(repr(sorted(entries)).encode()).hexdigest()[:8]
@@ -105,7 +105,7 @@ def _format_oversized(head: SignedHead, node: NodeRuntime, catalog: CatalogReade
     return {
         "member": member_id.hex(),
         "name": name,
-        "what": "catalogue",
+        "what": "catalog",
         "until_ms": None,
         "text": _(
             "The catalog of {name} has {rule}. It is no longer synced, and the last synced version is shown.",

@@ -28,9 +28,9 @@ CLIENT_GONE_STATUS = "gone"
 KIND_BY_PATH_PREFIX = {
     **dict.fromkeys(("api", "coop", "gossip", "list", "own"), ""),
     **dict.fromkeys(("healthz", "readyz", "metrics"), "watching"),
-    **dict.fromkeys(("basket", "order"), "buying"),
+    **dict.fromkeys(("cart", "order"), "buying"),
     **dict.fromkeys(("room", "dates", "goal"), "room"),
-    **dict.fromkeys(("static", "look", "picture", "pictures"), "file"),
+    **dict.fromkeys(("static", "look", "image", "images"), "file"),
     "login": "own",
     "at": "hosted",
     "push": "feed",

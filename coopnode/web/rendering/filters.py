@@ -308,7 +308,7 @@ def get_image_path(listing: Json, size: str = "small") -> str:
     """Return the versioned local URL of a listing's first image, or "" if it has none."""
     if not images.get_image_source(listing) or listing.get("proved"):  # forwarded listings are not stored here
         return ""
-    path = get_listing_path(listing).replace("/listing/", "/picture/", 1)
+    path = get_listing_path(listing).replace("/listing/", "/image/", 1)
     return f"{path}{'&' if '?' in path else '?'}size={size}&v={images.get_image_version(listing)}"
 
 
@@ -390,7 +390,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "opening_hours": opening_hours.format_opening_hours,
     "payable": get_gross_price_minor,
     "percent": format_percent,
-    "picture": get_image_path,
+    "image": get_image_path,
     "price": format_price,
     "reason": format_ranking_reason,
     "sentence": i18n.translate_message,

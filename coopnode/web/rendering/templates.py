@@ -41,7 +41,7 @@ ADMIN_CSP = f"{DEFAULT_CSP}; connect-src 'self'"
 CACHEABLE_AGES_KEY: web.ResponseKey[Sequence[int]] = web.ResponseKey("ages", Sequence)
 """Response key that marks a response as cacheable and holds the ages for its placeholders."""
 LANGUAGE_COOKIE = "language"
-CART_PATH = "/basket"
+CART_PATH = "/cart"
 ContextBuilder = Callable[[Transaction, CatalogReader], Json]
 
 
@@ -63,7 +63,7 @@ def get_request_language(request: web.Request) -> str:
 
 def get_cart_cookie_name(member_id: bytes) -> str:
     """Return the name of the cart cookie, which is scoped to `CART_PATH`."""
-    return f"basket_{member_id.hex()[:12]}"
+    return f"cart_{member_id.hex()[:12]}"
 
 
 def get_visitor(request: web.Request, node: NodeRuntime) -> PageVisitor:
@@ -165,7 +165,7 @@ async def render_page(
             "me": node.context.member_id.hex(),
             "now_ms": node.context.env.now_ms(),
             "alarms": get_alerts(tx, node.context),
-            "pictures": node.context.config.pictures,
+            "images": node.context.config.images,
             "sponsor": sponsors.get_current_sponsor(tx, node.context, catalog),
             "owner": session is not None,
             "orders_waiting": 0
@@ -183,13 +183,13 @@ async def render_page(
 
 def render_error_page(status: int, message: str) -> web.Response:
     """Render an error page. Needs neither the database nor a co-op."""
-    return _render_html(PageVisitor(), status, "failure.html", code=status, sentence=i18n.translate_message(message))
+    return _render_html(PageVisitor(), status, "error.html", code=status, sentence=i18n.translate_message(message))
 
 
 def render_locked_page(prefix: str, error_message: str) -> web.Response:
     """Render the passphrase prompt for a locked tenant mounted at `prefix`."""
     return _render_html(
-        PageVisitor(), 403 if error_message else 503, "locked.html", prefix=prefix, trouble=error_message
+        PageVisitor(), 403 if error_message else 503, "admin/locked.html", prefix=prefix, trouble=error_message
     )
 
 

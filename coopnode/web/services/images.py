@@ -50,7 +50,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     @cache
     def get_image_store() -> ImageStore:
-        return ImageStore(node.context.data_dir.images, node.context.config.most_pictures_mb * MB)
+        return ImageStore(node.context.data_dir.images, node.context.config.max_images_mb * MB)
 
     @cache
     def get_fetcher() -> ImageFetcher:
@@ -68,7 +68,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         member_id, sku = catalog.parse_listing_path(request)
         size_px = SIZES.get(request.query.get("size", ""), THUMBNAIL_SIZE_PX)
         listing = await node.read(lambda tx: CatalogReader(tx, node.context, catalog_cache).get_listing(member_id, sku))
-        source = None if listing is None or not node.context.config.pictures else get_image_source(listing)
+        source = None if listing is None or not node.context.config.images else get_image_source(listing)
         if source is None:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         max_age_s = YEAR_S if request.query.get("v") == get_image_version(listing or {}) else HOUR_S
@@ -87,7 +87,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
 
     async def get_guide_image(request: web.Request) -> web.Response:
         """Return an image in a guide, by the name the guide uses for it."""
-        image_name, images_enabled = request.match_info["picture"], node.context.config.pictures
+        image_name, images_enabled = request.match_info["image"], node.context.config.images
         source = (
             await node.read(guides.find_guide_image_url, node.context, request.match_info["name"], image_name)
             if images_enabled
@@ -101,7 +101,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         """Return the logo of a co-op brand."""
         all_brands = await node.read(brands.load_brands, node.context)
         brand = all_brands.get(request.match_info["name"])
-        if brand is None or not brand.logo_url or not node.context.config.pictures:
+        if brand is None or not brand.logo_url or not node.context.config.images:
             raise NotFoundError(NOT_FOUND_MESSAGE)
         max_age_s = YEAR_S if request.query.get("v") == get_image_name(brand.logo_url) else HOUR_S
         return _image_response(await get_resized(b"", brand.logo_url, THUMBNAIL_SIZE_PX), max_age_s)
@@ -143,10 +143,10 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         local = await asyncio.to_thread(get_image_store().get_own_image, source)
         return local or await get_fetcher().fetch_from_member(member_id, source)
 
-    yield web.get("/pictures/{hash}", get_original)
-    yield web.get("/picture/{member}/{sku:.*}", get_listing_image)
+    yield web.get("/images/{hash}", get_original)
+    yield web.get("/image/{member}/{sku:.*}", get_listing_image)
     yield web.get("/shop/{member}/{name}/logo", get_storefront_logo)
-    yield web.get("/guides/{name}/picture/{picture}", get_guide_image)
+    yield web.get("/guides/{name}/image/{image}", get_guide_image)
     yield web.get("/brands/{name}/mark", get_brand_logo)
 
 

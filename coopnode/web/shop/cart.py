@@ -63,7 +63,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             estimate = checkout.estimate_cart(tx, catalog, cart, location)
             return {
                 **estimate,
-                "basket": cart,
+                "cart": cart,
                 "lost": bool(cart.near) and location is None,
                 "others": find_alternatives(tx, catalog, estimate["parts"]),
                 "countries": _get_seller_countries(catalog, estimate["parts"]),
@@ -74,7 +74,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             }
 
         return mark_no_store(
-            await render_page(node, catalog_cache, request, "basket.html", build, status=400 if error_message else 200)
+            await render_page(
+                node, catalog_cache, request, "shop/cart.html", build, status=400 if error_message else 200
+            )
         )
 
     def find_alternatives(
@@ -159,7 +161,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 "key": cart_checkout.generate_access_token(node.context.env),
                 "person": {name: defaults.get(name, "") for name in CUSTOMER_FIELDS},
                 "needs_address": any(map(_is_delivered, parts)),
-                "basket": cart,
+                "cart": cart,
                 "days": node.context.config.guest_days,
                 "mails": bool(node.context.config.smtp_server) and not is_member,
                 "trouble": error_message,
@@ -169,7 +171,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             return see_other(CART_PATH)
         return mark_no_store(
             await render_page(
-                node, catalog_cache, request, "checkout.html", build, status=status if error_message else 200
+                node, catalog_cache, request, "shop/checkout.html", build, status=status if error_message else 200
             )
         )
 

@@ -73,7 +73,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "newcomers": newcomers[: -HOME_NEW_MEMBERS - 1 : -1],
             }
 
-        return await render_page(node, catalog_cache, request, "home.html", build, cacheable=True)
+        return await render_page(node, catalog_cache, request, "shop/home.html", build, cacheable=True)
 
     async def show_search(request: web.Request) -> web.Response:
         catalog_api.parse_search_text(request)
@@ -86,7 +86,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
         )
         if forwarded is not None:
             return await render_page(
-                node, catalog_cache, request, "elsewhere.html", partial(_build_forwarded_context, params, forwarded)
+                node,
+                catalog_cache,
+                request,
+                "shop/remote_search.html",
+                partial(_build_forwarded_context, params, forwarded),
             )
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
@@ -113,7 +117,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 else get_category_counts(get_search_service().search(tx, SearchQuery(limit=1))),
             }
 
-        return await render_page(node, catalog_cache, request, "search.html", build, cacheable=True)
+        return await render_page(node, catalog_cache, request, "shop/search.html", build, cacheable=True)
 
     async def show_product(request: web.Request) -> web.Response:
         """Compare all offers of one product."""
@@ -129,7 +133,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 listings = [catalog.personalize(offer["listing"]) for offer in forwarded["offers"]]
                 return {"note": forwarded["note"], **_build_comparison(tx, catalog, listings, {})}
 
-            return await render_page(node, catalog_cache, request, "product.html", build_forwarded)
+            return await render_page(node, catalog_cache, request, "shop/product.html", build_forwarded)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             number = int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else -1
@@ -144,7 +148,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 **_build_comparison(tx, catalog, listings, distances),
             }
 
-        return await render_page(node, catalog_cache, request, "product.html", build, cacheable=True)
+        return await render_page(node, catalog_cache, request, "shop/product.html", build, cacheable=True)
 
     async def show_listing(request: web.Request) -> web.Response:
         """Show one listing. `via` is the referring storefront."""
@@ -175,7 +179,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "label": brands.get_listing_brand(tx, node.context, catalog, listing),
             }
 
-        return await render_page(node, catalog_cache, request, "listing.html", build, cacheable=forwarded is None)
+        return await render_page(node, catalog_cache, request, "shop/listing.html", build, cacheable=forwarded is None)
 
     def _build_comparison(
         tx: Transaction, catalog: CatalogReader, offers: list[Json], distances: Mapping[str, int | None]

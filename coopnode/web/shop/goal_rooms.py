@@ -42,7 +42,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
         """Show the form for a new goal. `ask` preselects a member. Logged-in members are sent to the admin page."""
         if await auth.is_logged_in(request):
             return mark_no_store(
-                see_other("/own/rooms", **({"ask": request.query["ask"]} if "ask" in request.query else {}))
+                see_other("/admin/rooms", **({"ask": request.query["ask"]} if "ask" in request.query else {}))
             )
         return await render_goal_form(request, request.query, "")
 
@@ -57,7 +57,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
                 "trouble": error_message,
             }
 
-        return mark_no_store(await render_page(node, cache, request, "goal.html", build, status=status))
+        return mark_no_store(await render_page(node, cache, request, "shop/new_goal_room.html", build, status=status))
 
     async def create_room(request: web.Request) -> web.Response:
         """Open a room for a guest and redirect to it. Fields: `problem`, `goal`, `name`, `email`, `ask` (up to 8)."""
@@ -102,7 +102,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             qr_code = Markup(qr.render_qr_svg(f"{get_site_url(node)}{room_path}"))  # noqa: S704 - (a QR code that we generate ourselves)
             return {**values, "done": "", "way_back": qr_code, "email": guest.email, "mails": can_send_email(node)}
 
-        response = mark_no_store(await render_page(node, cache, request, "room.html", build, status=status))
+        response = mark_no_store(await render_page(node, cache, request, "goal_room.html", build, status=status))
         response.headers["X-Robots-Tag"] = "noindex"
         return response
 

@@ -37,7 +37,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
     async def show_proposals(request: web.Request) -> web.Response:
         """Show the proposals, open ones first."""
         offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
-        return await render(request, "votes.html", lambda views: views.list_proposals(POLLS_PER_PAGE, offset))
+        return await render(request, "shop/proposals.html", lambda views: views.list_proposals(POLLS_PER_PAGE, offset))
 
     async def show_proposal(request: web.Request) -> web.Response:
         """Show a proposal with its ballots and comments."""
@@ -51,7 +51,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
                 "done": get_flash_message(request.query.get("done", "")),
             }
 
-        return await render_page(node, cache, request, "vote.html", build)
+        return await render_page(node, cache, request, "shop/proposal.html", build)
 
     async def show_about(request: web.Request) -> web.Response:
         """Show the co-op's members and charter."""
@@ -69,31 +69,31 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
                 "founded_ms": membership.genesis.time_ms,
             }
 
-        return await render(request, "about.html", build)
+        return await render(request, "shop/about.html", build)
 
     async def show_policies(request: web.Request) -> web.Response:
         """Show all policy parameters and the history of the fee."""
         return await render(
             request,
-            "policy.html",
+            "shop/policy.html",
             lambda views: {"fee": views.get_policy(CHARTED_POLICY), "policy": views.governance.list_policy()},
         )
 
     async def show_policy(request: web.Request) -> web.Response:
         """Show one policy parameter with its history."""
         name = request.match_info["name"]
-        return await render(request, "value.html", lambda views: {"one": views.get_policy(name)})
+        return await render(request, "shop/policy_parameter.html", lambda views: {"one": views.get_policy(name)})
 
     async def show_minutes(request: web.Request) -> web.Response:
         """Show the minutes, newest block first."""
         offset = catalog.parse_int_param(request, "offset", 0, 0, catalog.MAX_ROW_OFFSET)
         limit = catalog.parse_int_param(request, "limit", BLOCKS_PER_PAGE, 1, catalog.MAX_ROWS)
-        return await render(request, "minutes.html", lambda views: views.list_minutes(limit, offset))
+        return await render(request, "shop/minutes.html", lambda views: views.list_minutes(limit, offset))
 
     async def show_block(request: web.Request) -> web.Response:
         """Show one block of the minutes."""
         slot = request.match_info["page"]
-        return await render(request, "minute.html", lambda views: {"one": views.get_block(slot)})
+        return await render(request, "shop/minutes_entry.html", lambda views: {"one": views.get_block(slot)})
 
     handlers = [
         ("/votes", show_proposals),

@@ -39,7 +39,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
                 "is_light": node.context.scope.replica is ReplicaMode.LIGHT,
             }
 
-        return await render_page(node, cache, request, "guides.html", build, cacheable=not is_member)
+        return await render_page(node, cache, request, "shop/guides.html", build, cacheable=not is_member)
 
     async def show_guide(request: web.Request) -> web.Response:
         """Show one guide. Query parameters: `language`, and `version` for an earlier revision."""
@@ -52,10 +52,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
             return {
                 "one": guide,
                 "blocks": guide_markup.parse_markup(guide["text"]),
-                "picture_name": guide_markup.get_image_name,
+                "image_name": guide_markup.get_image_name,
                 "is_editor": is_member and guides.is_editor(tx, node.context),
             }
 
-        return await render_page(node, cache, request, "guide.html", build, cacheable=not is_member)
+        return await render_page(node, cache, request, "shop/guide.html", build, cacheable=not is_member)
 
     return [web.get("/guides", list_guides), web.get("/guides/{name}", show_guide)]

@@ -59,7 +59,7 @@ async def render_document(
         node,
         cache,
         request,
-        "paper.html",
+        "order_document.html",
         lambda tx, _: {**build_document_context(build_document(tx)), "back_to": order_path, "is_own": is_seller},
     )
     response.headers["Cache-Control"] = "no-store"

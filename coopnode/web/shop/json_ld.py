@@ -36,7 +36,7 @@ def build_product(listings: Sequence[Json], site_url: str) -> Json:
         "brand": {"@type": "Brand", "name": first["brand"]} if "brand" in first else None,
         "category": " > ".join(first.get("category", ())),
         "keywords": ", ".join(first.get("tags", ())),
-        "image": [url for url in first.get("picture_urls", ()) if _is_http_url(url)],
+        "image": [url for url in first.get("image_urls", ()) if _is_http_url(url)],
         "weight": _quantitative_value(str(first["weight_g"]), "GRM") if "weight_g" in first else None,
         "additionalProperty": [
             {"@type": "PropertyValue", "name": name, "value": value}

@@ -55,7 +55,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "coverage": catalog.get_coverage(),
             }
 
-        return await render_page(node, catalog_cache, request, "members.html", build)
+        return await render_page(node, catalog_cache, request, "shop/members.html", build)
 
     async def show_member(request: web.Request) -> web.Response:
         """Show one member."""
@@ -78,6 +78,6 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 **get_seller_showcase(get_search_service(), tx, catalog, member_id, SHOWCASE_SIZE),
             }
 
-        return await render_page(node, catalog_cache, request, "member.html", build)
+        return await render_page(node, catalog_cache, request, "shop/member.html", build)
 
     return [web.get("/members", list_members), web.get("/members/{member}", show_member)]

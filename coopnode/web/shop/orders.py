@@ -87,7 +87,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             }
 
         response = mark_no_store(
-            await render_page(node, catalog_cache, request, "bought.html", build, status=400 if error_message else 200)
+            await render_page(
+                node, catalog_cache, request, "shop/order_status.html", build, status=400 if error_message else 200
+            )
         )
         response.headers["X-Robots-Tag"] = "noindex"
         return response
@@ -140,11 +142,13 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         access_token = request.match_info["link"]
         message = _("Please delete my name and address as soon as the law allows.")
         await node.run_action(lambda tx: checkout.erase_guest_data(tx, node.context, access_token, message))
-        return mark_no_store(see_other("/basket/erased"))
+        return mark_no_store(see_other("/cart/erased"))
 
     async def show_erased(request: web.Request) -> web.Response:
         """Confirm that the guest's data was erased."""
-        return mark_no_store(await render_page(node, catalog_cache, request, "erased.html", lambda *_unused: {}))
+        return mark_no_store(
+            await render_page(node, catalog_cache, request, "shop/data_erased.html", lambda *_unused: {})
+        )
 
     async def show_opt_in(request: web.Request) -> web.Response:
         """Show the opt-in form for order emails. Confirming requires a POST because mail scanners follow links."""
@@ -152,7 +156,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         await node.read(order_notifications.resolve_opt_in_code, node.context, code)
         return mark_no_store(
             await render_page(
-                node, catalog_cache, request, "reader.html", lambda *_unused: {"place": f"/order/news/{code}"}
+                node,
+                catalog_cache,
+                request,
+                "shop/order_emails.html",
+                lambda *_unused: {"place": f"/order/news/{code}"},
             )
         )
 
@@ -206,7 +214,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             return {"order": order, "trouble": error_message}
 
         return mark_no_store(
-            await render_page(node, catalog_cache, request, "kept.html", build, status=400 if error_message else 200)
+            await render_page(
+                node, catalog_cache, request, "shop/verify_order.html", build, status=400 if error_message else 200
+            )
         )
 
     async def show_document(request: web.Request) -> web.StreamResponse:
@@ -241,7 +251,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield web.post("/order/news/{code}", confirm_opt_in)
     yield web.get("/order/{link}/{order}/{paper:order|confirmation}", show_document)
     yield web.get("/order/{link}/{order}/{paper:parcel|invoice|credit}/{number}", show_document)
-    yield web.get("/basket/erased", show_erased)
+    yield web.get("/cart/erased", show_erased)
 
 
 def _get_unavailable_lines(order: Json) -> list[Json]:

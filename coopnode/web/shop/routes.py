@@ -21,7 +21,7 @@ STATIC_FILES = {
     "style.css": "text/css",
     "icon.svg": "image/svg+xml",
     "page.js": "text/javascript",
-    "own.js": "text/javascript",
+    "admin.js": "text/javascript",
     "list.js": "text/javascript",
 }
 YEAR_S = 365 * 86_400

@@ -43,7 +43,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
     async def show_list_form(request: web.Request) -> web.Response:
         """Show the list form. A script prefills it when opened from a shared link."""
         return await render_page(
-            node, cache, request, "list.html", lambda *_unused: {"text": "", "trouble": "", "to": PATH}
+            node, cache, request, "shop/shopping_list.html", lambda *_unused: {"text": "", "trouble": "", "to": PATH}
         )
 
     async def show_matches(request: web.Request) -> web.Response:
@@ -62,7 +62,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
                 node,
                 cache,
                 request,
-                "list.html",
+                "shop/shopping_list.html",
                 lambda *_unused: {"text": text, "trouble": error_message, "to": PATH},
                 status=400,
             )
@@ -78,7 +78,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
                 "note": listings.get_partial_replica_note(node, catalog),
             }
 
-        return await render_page(node, cache, request, "matches.html", build)
+        return await render_page(node, cache, request, "shop/list_matches.html", build)
 
     async def apply_saved_choices(request: web.Request, form: MultiForm, shopping_list: ShoppingList) -> ShoppingList:
         """Save the member's product choices and merge in earlier ones. Guests' choices exist only in their link."""
@@ -102,7 +102,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
             rfq_page = catalog_api.get_rfq_page(node, tx, catalog, RFQS_PER_PAGE, offset, help_last=True)
             return rfq_page | {"done": get_flash_message(request.query.get("done", ""))}
 
-        return await render_page(node, cache, request, "wanted.html", build)
+        return await render_page(node, cache, request, "admin/rfqs.html", build)
 
     return [web.get(PATH, show_list_form), web.post(PATH, show_matches), web.get("/wanted", show_rfqs)]
 

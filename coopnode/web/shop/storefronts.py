@@ -99,12 +99,12 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "ways": [method.to_json() for method in shipping_terms.list_shipping_terms(tx, member_id)],
             }
 
-        return await render_page(node, catalog_cache, request, "shop.html", build, cacheable=True)
+        return await render_page(node, catalog_cache, request, "shop/storefront.html", build, cacheable=True)
 
     return [
         web.get("/shop/{name}", show_own_storefront),
         web.get("/shop/{member}/{name}", show_member_storefront),
-        web.get("/look/{colour}.css", _serve_theme_css),
+        web.get("/look/{color}.css", _serve_theme_css),
     ]
 
 
@@ -115,7 +115,7 @@ def get_storefront_path(member_id: bytes, name: str) -> str:
 
 async def _serve_theme_css(request: web.Request) -> web.Response:
     """Return the stylesheet for a storefront's accent color."""
-    text = request.match_info["colour"]
+    text = request.match_info["color"]
     if _HEX_COLOR.fullmatch(text) is None:
         raise NotFoundError("Invalid color.")
     headers = {"Cache-Control": "public, max-age=86400"}

@@ -110,7 +110,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
     async def show_list_form(request: web.Request) -> web.Response:
         """Show the list form. A script prefills it when opened from a link to a plan."""
         return await render_page(
-            node, cache, request, "list.html", lambda *_unused: {"text": "", "trouble": "", "to": PATH}
+            node, cache, request, "shop/shopping_list.html", lambda *_unused: {"text": "", "trouble": "", "to": PATH}
         )
 
     async def show_plan(request: web.Request) -> web.Response:
@@ -146,7 +146,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
                 "note": listings.get_partial_replica_note(node, catalog),
             }
 
-        return await render_page(node, cache, request, "plan.html", build)
+        return await render_page(node, cache, request, "shop/trip_plan.html", build)
 
     async def render_error(request: web.Request, form: MultiForm, message: str) -> web.Response:
         text = form.get("text", [""])[0]
@@ -154,7 +154,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
             node,
             cache,
             request,
-            "list.html",
+            "shop/shopping_list.html",
             lambda *_unused: {"text": text, "trouble": message, "to": "/list"},
             status=400,
         )

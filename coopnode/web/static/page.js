@@ -17,13 +17,13 @@ for (const here of document.querySelectorAll(".top nav [aria-current], .tabs [ar
   here.scrollIntoView({ block: "nearest", inline: "center" });
 }
 
-// How many things are in the basket: the pages are the same for everybody, so the browser remembers it.
-const basket = document.getElementById("basket");
-if (basket && navigator.cookieEnabled) {
+// How many things are in the cart: the pages are the same for everybody, so the browser remembers it.
+const cart = document.getElementById("cart");
+if (cart && navigator.cookieEnabled) {
   const told = document.querySelector("[data-items]");
-  if (told) localStorage.setItem(basket.pathname, told.dataset.items);
-  const badge = basket.querySelector(".badge");
-  badge.textContent = localStorage.getItem(basket.pathname);
+  if (told) localStorage.setItem(cart.pathname, told.dataset.items);
+  const badge = cart.querySelector(".badge");
+  badge.textContent = localStorage.getItem(cart.pathname);
   badge.hidden = !Number(badge.textContent);
 }
 

@@ -39,7 +39,7 @@ WORKER_ROUTES = frozenset(
 """Routes that are expensive and return the same response to everyone."""
 WORKER_INFO_META_KEY = "workers"
 """Key in `meta` under which the node describes itself to remote workers. The value is public."""
-SHARED_SETTINGS = ("name", "public_url", "currency", "language", "pictures", "requests_a_minute", "guest_days")
+SHARED_SETTINGS = ("name", "public_url", "currency", "language", "images", "requests_a_minute", "guest_days")
 """Settings that appear on pages or apply to clients."""
 _REQUEST_HEADERS = (hdrs.ACCEPT, hdrs.ACCEPT_LANGUAGE, hdrs.COOKIE, hdrs.IF_NONE_MATCH)
 _RESPONSE_HEADERS = (*responses.NOT_MODIFIED_HEADERS, hdrs.CONTENT_TYPE, hdrs.LINK)

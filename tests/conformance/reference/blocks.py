@@ -260,7 +260,7 @@ def apply_reconvene(before: ReferenceState, calls: list[dict[str, Any]], time_ms
         require(call["parent"] == before.block_id, "wrong_parent")
         require(call["member"] in active, "not_entitled")
         before.verify(call)
-        call_times[call["member"]] = max(call["said_ms"], before.time_ms, call_times.get(call["member"], 0))
+        call_times[call["member"]] = max(call["updated_at_ms"], before.time_ms, call_times.get(call["member"], 0))
     needed = next(number for number in range(len(active) + 1) if 3 * number > 2 * len(active))
     needed = 2 if len(active) == 3 else needed
     require(len(call_times) >= needed, "not_enough_finals")

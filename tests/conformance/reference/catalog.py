@@ -97,8 +97,8 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "language": text_field(2, 35),
             "minimum": integer(1, 10**9),
             "pack_milli": integer(1, 10**15),
-            "picture_urls": array_of(1, 16, URL),
-            "pictures": array_of(1, 16, KEY),
+            "image_urls": array_of(1, 16, URL),
+            "images": array_of(1, 16, KEY),
             "price_minor": integer(0, 10**15),
             "price_steps": check_price_tiers,
             "tags": array_of(1, 32, SHORT_TEXT),
@@ -111,7 +111,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "weight_g": integer(0, 10**9),
         },
     ),
-    "stock": ({"said_ms": MS}, {"quantity_milli": integer(0, 10**15), "available": boolean}),
+    "stock": ({"updated_at_ms": MS}, {"quantity_milli": integer(0, 10**15), "available": boolean}),
     "profile": (
         {"name": text_field(1, 120)},
         {
@@ -128,7 +128,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "url": URL,
         },
     ),
-    "storefront": ({"name": text_field(1, 120)}, {"colour": integer(0, 2**24 - 1), "logo": KEY, "text": LONG_TEXT}),
+    "storefront": ({"name": text_field(1, 120)}, {"color": integer(0, 2**24 - 1), "logo": KEY, "text": LONG_TEXT}),
     "section": (
         {"name": text_field(1, 120)},
         {
@@ -154,7 +154,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "days": pair_of(integer(0, 365), integer(0, 365)),
             "fee_minor": integer(0, 10**15),
             "free_from_minor": integer(0, 10**15),
-            "most_g": integer(1, 10**9),
+            "max_g": integer(1, 10**9),
             "per_km_minor": integer(0, 10**15),
             "per_stop_minor": integer(0, 10**15),
             "tax_bp": integer(0, 10**4),
@@ -164,7 +164,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
         },
     ),
     "wanted": (
-        {"title": text_field(1, 500), "said_ms": integer(0, 2**53)},
+        {"title": text_field(1, 500), "updated_at_ms": integer(0, 2**53)},
         {
             "budget_minor": integer(0, 10**15),
             "currency": lambda value: check_alphabet(value, UPPER, 3, 3),

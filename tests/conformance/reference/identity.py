@@ -236,7 +236,7 @@ STATEMENT_SCHEMAS: dict[str, tuple[dict[str, Validator], list[str]]] = {
     "skip": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT}, ["teller_epoch", "slot"]),
     "final": ({"teller_epoch": TELLER_EPOCH, "slot": BLOCK_SLOT, "page": KEY}, ["teller_epoch", "slot", "page"]),
     "return": ({"slot": CHAIN_SLOT, "nonce": binary(16)}, []),
-    "reconvene": ({"parent": KEY, "said_ms": MS}, []),
+    "reconvene": ({"parent": KEY, "updated_at_ms": MS}, []),
 }
 OPTIONAL_FIELDS: dict[str, dict[str, Validator]] = {
     "contact": {"replica": text_field(1, 16), "mail_key": KEY, "recall_ms": MS},

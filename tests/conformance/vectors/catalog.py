@@ -99,7 +99,7 @@ def build_trie_vectors() -> list[Vector]:
 
     two_collections = {
         "listing": encode([b"a", encode({"title": "A"}), b"b", None]),
-        "stock": encode([b"a\0", encode({"available": True, "said_ms": 1})]),
+        "stock": encode([b"a\0", encode({"available": True, "updated_at_ms": 1})]),
     }
     root, count, size = catalog.summarize_deltas(two_collections)
     good: dict[str, Any] = {"ops_root": root, "ops_count": count, "ops_bytes": size, "since": 1}
@@ -185,7 +185,7 @@ def build_trie_vectors() -> list[Vector]:
     add_state("walk, state", "the list of collections", state_body)
     beyond = encode([["listing", 2**53 + 1, 0, top.hash]])
     add_state("walk, too many records", "2^53 + 1 in one collection", beyond, "out_of_range")
-    add_state("walk, empty state", "a catalogue without records", b"\x90", root=trie.compute_state_root({}))
+    add_state("walk, empty state", "a catalog without records", b"\x90", root=trie.compute_state_root({}))
     add_inconsistent_head("walk, one record more", "the author is at fault, the state is kept", 301, top.size)
     add_inconsistent_head("walk, one byte less", "the author is at fault, the state is kept", 300, top.size - 1)
     add_state(
@@ -342,10 +342,10 @@ def build_proof_vectors() -> list[Vector]:
         key=sample_records[1][0].hex(),
         value=sample_records[1][1].hex(),
     )
-    add_case("absent", "a key that the catalogue has not", build_proof("listing", b"nothing"), key=b"nothing".hex())
+    add_case("absent", "a key that the catalog has not", build_proof("listing", b"nothing"), key=b"nothing".hex())
     add_case(
         "absent collection",
-        "a collection that the catalogue has not",
+        "a collection that the catalog has not",
         build_proof("profile", b"self"),
         collection="profile",
         key=b"self".hex(),
@@ -408,7 +408,7 @@ def build_head_vectors() -> list[Vector]:
 
     rev = NOW_MS * 1000
     with_ops: dict[str, Any] = {"since": rev - 1, "ops_root": make_bytes("ops", 32), "ops_count": 3, "ops_bytes": 99}
-    add_read("head", "of an empty catalogue")
+    add_read("head", "of an empty catalog")
     add_read("with operations", "from an earlier rev", **with_ops)
     add_read(
         "greatest numbers",

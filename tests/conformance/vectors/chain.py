@@ -390,7 +390,7 @@ def build_reconvene_vectors() -> list[Vector]:
     called_at_ms = FOUNDED_MS + DAY_MS
 
     def make_call(name: str, when_ms: int = called_at_ms, *, revision: int = 1, parent: bytes = coop.coop_id) -> bytes:
-        return coop.sign_statement("reconvene", name, {"parent": parent, "said_ms": when_ms}, revision=revision)
+        return coop.sign_statement("reconvene", name, {"parent": parent, "updated_at_ms": when_ms}, revision=revision)
 
     def add_calls_case(
         name: str, description: str, expect: str, calls: Iterable[bytes], after_ms: int = DAY_MS + wait_ms

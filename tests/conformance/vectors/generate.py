@@ -94,7 +94,7 @@ FILES: dict[str, tuple[str, str, Callable[[], list[Vector]]]] = {
     ),
     "mail": ("13.3, 13.4, 13.6", "envelopes sealed and opened, receipts, calls", messaging.build_envelope_vectors),
     "orders": ("14", "every step of an order, and sums", orders.build_order_vectors),
-    "purse": ("6.10, 15.2", "accounts beside each other; what witnesses settle", treasury.build_treasury_vectors),
+    "treasury": ("6.10, 15.2", "accounts beside each other; what witnesses settle", treasury.build_treasury_vectors),
     "rooms": ("16", "goal rooms: entries, what they come to, and references", goal_rooms.build_goal_room_vectors),
 }
 

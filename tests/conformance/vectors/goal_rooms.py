@@ -254,7 +254,7 @@ def build_room_state_vectors() -> list[Vector]:
     add_rejected(
         "a task that is an issue", "it keeps its kind", "wrong_shape", task.put_item(ANNA, "issue", text="It leaks")
     )
-    add_rejected("a colour", "no field", "wrong_shape", task.put_item(ANNA, "task", colour="red"))
+    add_rejected("a color", "no field", "wrong_shape", task.put_item(ANNA, "task", color="red"))
     add_rejected("a song", "no such things", "unknown_step", make_room().put_item(ANNA, "song", title="La"))
     add_rejected("a dance", "no such change", "unknown_step", make_room().append(BERT, {"do": "dance"}))
     rows = {f"= {number}": "1" for number in range(62)}

@@ -295,7 +295,7 @@ def build_identity_vectors() -> list[Vector]:
         ),
         make_read_case("key of 31 bytes", "a field of the wrong length", "wrong_shape", key=bytes(31)),
         make_read_case("seq as text", "a field of the wrong type", "wrong_shape", seq="0"),
-        make_read_case("unknown field", "identity statements have no others", "wrong_shape", colour="red"),
+        make_read_case("unknown field", "identity statements have no others", "wrong_shape", color="red"),
         make_vector(
             "missing field",
             "without next",
@@ -459,7 +459,7 @@ STATEMENT_FIELDS: dict[str, dict[str, Any]] = {
     "accept": {"teller_epoch": 0, "slot": 1, "page": make_bytes("page", 32)},
     "skip": {"teller_epoch": 0, "slot": 1},
     "return": {"slot": 0, "nonce": make_bytes("return", 16)},
-    "reconvene": {"parent": make_bytes("page", 32), "said_ms": NOW_MS},
+    "reconvene": {"parent": make_bytes("page", 32), "updated_at_ms": NOW_MS},
     "second": {"proposal": PROPOSAL_ID},
     "comment": {"proposal": PROPOSAL_ID, "number": 0, "text": "Who pays the server then?\nWe should know."},
     "outcome": {"proposal": PROPOSAL_ID, "text": "We look at it again in a year."},
@@ -560,7 +560,7 @@ FIELD_CASES: dict[str, dict[str, list[tuple[Any, str]]]] = {
     },
     "skip": {"teller_epoch": [("0", "wrong_shape")], "slot": [(0, "out_of_range"), (2**48 + 1, "out_of_range")]},
     "return": {"slot": [(-1, "out_of_range")], "nonce": [(bytes(15), "wrong_shape")]},
-    "reconvene": {"parent": [(bytes(20), "wrong_shape")], "said_ms": [(-1, "out_of_range")]},
+    "reconvene": {"parent": [(bytes(20), "wrong_shape")], "updated_at_ms": [(-1, "out_of_range")]},
     "second": {"proposal": [(bytes(31), "wrong_shape")]},
     "comment": {
         "proposal": [(bytes(31), "wrong_shape")],
@@ -728,7 +728,7 @@ def build_statement_vectors() -> list[Vector]:
 
 def build_record_vectors() -> list[Vector]:
     listing: dict[str, Any] = {
-        "attributes": {"colour": "rot", "size": "XL"},
+        "attributes": {"color": "rot", "size": "XL"},
         "brand": "Anna",
         "category": ["Food", "Bread"],
         "currency": "EUR",
@@ -737,8 +737,8 @@ def build_record_vectors() -> list[Vector]:
         "minimum": 1,
         "mpn": "A-1",
         "pack_milli": 1500,
-        "picture_urls": ["https://anna.example/1.jpg"],
-        "pictures": [make_bytes("picture", 32)],
+        "image_urls": ["https://anna.example/1.jpg"],
+        "images": [make_bytes("image", 32)],
         "price_minor": 450,
         "price_steps": [[2, 430], [10, 400]],
         "tags": ["vegan"],
@@ -771,8 +771,8 @@ def build_record_vectors() -> list[Vector]:
         "minimum": [0, 10**9 + 1],
         "mpn": [""],
         "pack_milli": [0, 10**15 + 1, "1"],
-        "picture_urls": [["ftp://x"], [], ["https://x"] * 17, ["https://" + "a" * 493]],
-        "pictures": [[bytes(31)], [bytes(32)] * 17],
+        "image_urls": [["ftp://x"], [], ["https://x"] * 17, ["https://" + "a" * 493]],
+        "images": [[bytes(31)], [bytes(32)] * 17],
         "price_minor": [-1, 10**15 + 1, None],
         "price_steps": [[], [[1, 5]], [[3, 5], [3, 4]], [[3, 5], [2, 4]], [[2]], [2, 5], [[2, -1]]],
         "tags": [["a"] * 33, [""], []],
@@ -811,7 +811,7 @@ def build_record_vectors() -> list[Vector]:
     ]
     for name, key, expect in skus:
         add_case(f"sku, {name}", "the key of a listing", "listing", key, {"title": "x"}, expect)
-    stock = {"said_ms": NOW_MS, "quantity_milli": 12_000}
+    stock = {"updated_at_ms": NOW_MS, "quantity_milli": 12_000}
     stock_keys: list[tuple[str, bytes, str]] = [
         ("main place", b"RYE\0", "ok"),
         ("named place", "RYE\0Zürich".encode(), "ok"),
@@ -825,13 +825,13 @@ def build_record_vectors() -> list[Vector]:
     for name, key, expect in stock_keys:
         add_case(f"stock key, {name}", "sku, zero byte, location", "stock", key, stock, expect)
     stocks: list[tuple[str, dict[str, Any], str]] = [
-        ("none left", {"said_ms": 0, "quantity_milli": 0}, "ok"),
-        ("not counted", {"said_ms": 0, "available": True}, "ok"),
-        ("both", {"said_ms": 0, "available": True, "quantity_milli": 1}, "record_value"),
-        ("neither", {"said_ms": 0}, "record_value"),
+        ("none left", {"updated_at_ms": 0, "quantity_milli": 0}, "ok"),
+        ("not counted", {"updated_at_ms": 0, "available": True}, "ok"),
+        ("both", {"updated_at_ms": 0, "available": True, "quantity_milli": 1}, "record_value"),
+        ("neither", {"updated_at_ms": 0}, "record_value"),
         ("without time", {"available": True}, "record_value"),
-        ("below zero", {"said_ms": 0, "quantity_milli": -1}, "record_value"),
-        ("too many", {"said_ms": 0, "quantity_milli": 10**15 + 1}, "record_value"),
+        ("below zero", {"updated_at_ms": 0, "quantity_milli": -1}, "record_value"),
+        ("too many", {"updated_at_ms": 0, "quantity_milli": 10**15 + 1}, "record_value"),
     ]
     for name, value, expect in stocks:
         add_case(f"stock, {name}", "a figure", "stock", b"RYE\0", value, expect)
@@ -902,14 +902,14 @@ def build_record_vectors() -> list[Vector]:
         "fee_minor": 500,
         "per_stop_minor": 100,
         "per_km_minor": 50,
-        "most_g": 400_000,
+        "max_g": 400_000,
         "tax_bp": 1_900,
     }
     add_case("carriage", "every field of its own", "policy", b"carriage/van", carriage)
-    for field, value in {"per_stop_minor": -1, "per_km_minor": "far", "most_g": 0, "tax_bp": 10_001}.items():
+    for field, value in {"per_stop_minor": -1, "per_km_minor": "far", "max_g": 0, "tax_bp": 10_001}.items():
         add_case(f"carriage, {field}", f"{field} is bad", "policy", b"c", {**carriage, field: value}, "record_value")
     license_policy: dict[str, Any] = {
-        "kind": "licence",
+        "kind": "license",
         "category": ["Food", "Bread"],
         "commission_bp": 500,
         "countries": ["CH"],
@@ -919,7 +919,7 @@ def build_record_vectors() -> list[Vector]:
         "tag": "organic",
         "until_ms": 2**53,
     }
-    add_case("licence", "every field", "policy", b"licence/bakers", license_policy)
+    add_case("license", "every field", "policy", b"license/bakers", license_policy)
     for field, value in {
         "category": [],
         "commission_bp": 10_001,
@@ -929,12 +929,12 @@ def build_record_vectors() -> list[Vector]:
         "until_ms": -1,
     }.items():
         add_case(
-            f"licence, {field}", f"{field} is bad", "policy", b"l", {**license_policy, field: value}, "record_value"
+            f"license, {field}", f"{field} is bad", "policy", b"l", {**license_policy, field: value}, "record_value"
         )
     add_case("storefront", "name and text", "storefront", b"shelf", {"name": "Shelf", "text": "For others."})
-    theme = {"name": "Shelf", "colour": 0xFFFFFF, "logo": bytes(32)}
-    add_case("storefront with a look", "a colour, and the hash of a picture", "storefront", b"shelf", theme)
-    for field, value in {"colour": 2**24, "logo": bytes(31)}.items():
+    theme = {"name": "Shelf", "color": 0xFFFFFF, "logo": bytes(32)}
+    add_case("storefront with a look", "a color, and the hash of an image", "storefront", b"shelf", theme)
+    for field, value in {"color": 2**24, "logo": bytes(31)}.items():
         add_case(f"storefront, {field}", f"{field} is bad", "storefront", b"s", {**theme, field: value}, "record_value")
     section: dict[str, Any] = {
         "name": "Bulbs",
@@ -961,10 +961,10 @@ def build_record_vectors() -> list[Vector]:
     add_case("storefront without name", "required", "storefront", b"shelf", {"text": "x"}, "record_value")
     add_case("policy", "the kind names the rest", "policy", b"discount", {"kind": "discount", "bp": 500})
     add_case("policy without kind", "required", "policy", b"discount", {"bp": 500}, "record_value")
-    rfq: dict[str, Any] = {"title": "Rye", "said_ms": 9, "quantity_milli": 1, "text": "\n", "unit": "TNE"}
+    rfq: dict[str, Any] = {"title": "Rye", "updated_at_ms": 9, "quantity_milli": 1, "text": "\n", "unit": "TNE"}
     rfq["until_ms"] = 2**53
     add_case("wanted", "every field", "wanted", b"rye", rfq)
-    bad = {"title": "", "said_ms": -1, "quantity_milli": 0, "text": 1, "unit": "t", "until_ms": 2**53 + 1}
+    bad = {"title": "", "updated_at_ms": -1, "quantity_milli": 0, "text": 1, "unit": "t", "until_ms": 2**53 + 1}
     for field, value in bad.items():
         add_case(f"wanted, {field}", f"{field} is bad", "wanted", b"rye", {**rfq, field: value}, "record_value")
     add_case("wanted without a date", "required", "wanted", b"rye", {"title": "Rye"}, "record_value")

@@ -162,7 +162,7 @@ def build_state_proof_vectors() -> list[Vector]:
     # Reconvening.
     three_founders = ProvableChain("anna", "bert", "cleo").add_block()
     before = three_founders.states[0]
-    fields = {"parent": before.block_id, "said_ms": before.time_ms}
+    fields = {"parent": before.block_id, "updated_at_ms": before.time_ms}
     calls = [three_founders.coop.sign_statement("reconvene", name, fields) for name in ("anna", "bert")]
     three_founders.builder.reconvene(*calls, after_ms=20 * DAY_MS).add_block().finalize()
     run = governance_blocks.decode_certificate(three_founders.builder.certificates[1])

@@ -130,7 +130,9 @@ def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, found: 
     add_vector()
     for remaining in (chain.members[:4], chain.members[:3]):
         before = chain.roster
-        calls = [chain.says(caller, RECONVENE, parent=before.block_id, said_ms=chain.now_ms) for caller in remaining]
+        calls = [
+            chain.says(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms) for caller in remaining
+        ]
         chain.wait(30)
         chain.roster = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.known)
         block, chain.roster = chain.page(), before

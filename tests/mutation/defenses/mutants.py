@@ -81,12 +81,12 @@ DEFENCES: tuple[Defence, ...] = (
     *_in(
         "coopnode/goal_rooms/service.py",
         "unit/goal_rooms/test_handlers.py::",
-        (" or changes >= MOST_OWN_CHANGES", "", "test_changes_count_and_not_entries_alone"),
+        (" or changes >= MAX_OWN_CHANGES", "", "test_changes_count_and_not_entries_alone"),
     ),
     *_in(
         "coopnode/goal_rooms/admission.py",
         "unit/goal_rooms/test_handlers.py::",
-        ("_effort(box, sender) >= MOST_EFFORT", "False", "test_who_rests_on_old_entries_keeps_others_busy_for_so_long"),
+        ("_effort(box, sender) >= MAX_EFFORT", "False", "test_who_rests_on_old_entries_keeps_others_busy_for_so_long"),
     ),
     *_in(
         "coopnode/protocol/goal_rooms/reducer.py",
@@ -162,7 +162,7 @@ DEFENCES: tuple[Defence, ...] = (
     *_in(
         "docs/decisions.md",
         "test_docs.py::",
-        ("above click | BSD-3-Clause |", "above click | |", "test_every_dependency_has_its_reason_and_licence"),
+        ("above click | BSD-3-Clause |", "above click | |", "test_every_dependency_has_its_reason_and_license"),
     ),
     # ── data that is not what it seems ──
     *_in(
@@ -341,21 +341,21 @@ DEFENCES: tuple[Defence, ...] = (
         "coopnode/common/images.py",
         "unit/common/test_images.py::",
         (
-            '            if opened.width * opened.height > MOST_PIXELS.get(kind or "", 0):',
+            '            if opened.width * opened.height > MAX_PIXELS.get(kind or "", 0):',
             "            if False:",
             "test_a_small_file_cannot_fill_the_memory",
         ),
         (
-            '            if kind == "JPEG" and data.count(_SCAN) > MOST_SCANS:',
+            '            if kind == "JPEG" and data.count(_SCAN) > MAX_SCANS:',
             "            if False:",
-            "test_a_picture_that_is_drawn_over_and_over_is_refused",
+            "test_an_image_that_is_drawn_over_and_over_is_refused",
         ),
         (
             '        plain.save(written, "WEBP", quality=_QUALITY)',
             '        plain.save(written, "WEBP", quality=_QUALITY, exif=opened.info.get("exif", b""))',
             "test_nothing_hidden_in_a_file_goes_further",
         ),
-        ("    except Exception as error:", "    except KeyError as error:", "test_what_is_no_picture_is_refused"),
+        ("    except Exception as error:", "    except KeyError as error:", "test_what_is_no_image_is_refused"),
     ),
     *_in(
         "coopnode/p2p/image_fetcher.py",
@@ -363,7 +363,7 @@ DEFENCES: tuple[Defence, ...] = (
         (
             "        self._failed_ms[member_id, name] = self._home.core.world.steady_ms()",
             "        pass",
-            "test_what_is_no_picture_is_not_fetched_again_and_again",
+            "test_what_is_no_image_is_not_fetched_again_and_again",
         ),
     ),
     *_in(
@@ -384,7 +384,7 @@ DEFENCES: tuple[Defence, ...] = (
         "coopnode/goal_rooms/views.py",
         "unit/goal_rooms/test_operations.py::",
         (
-            "is_too_much=signs > scenarios.MOST_SIGNS_IN_ALL",
+            "is_too_much=signs > scenarios.MAX_SIGNS_IN_ALL",
             "is_too_much=False",
             "test_whoever_fills_a_room_with_formulas_keeps_nobody_out",
         ),
@@ -455,7 +455,7 @@ DEFENCES: tuple[Defence, ...] = (
             "test_a_reader_that_does_not_read_ends_the_connection",
         ),
         (
-            "            while caller is not None and len(some) > self._most_of_one:",
+            "            while caller is not None and len(some) > self._max_of_one:",
             "            while False:",
             "test_one_caller_has_so_many_connections_and_idle_ones_go_first",
         ),
@@ -470,7 +470,7 @@ DEFENCES: tuple[Defence, ...] = (
             "test_who_opens_one_after_the_other_is_not_let_in",
         ),
         (
-            "        if comer.refused >= MOST_KNOCKS and caller not in self._away:",
+            "        if comer.refused >= MAX_KNOCKS and caller not in self._away:",
             "        if False:",
             "test_who_goes_on_knocking_is_not_heard_for_a_while",
         ),
@@ -584,7 +584,7 @@ DEFENCES: tuple[Defence, ...] = (
         "coopnode/web/admin/login.py",
         "unit/web/admin/test_admin_pages.py::",
         (
-            '    return path if path == HOME or path.startswith(("/own/", "/own?", "/votes/")) else HOME',
+            '    return path if path == HOME or path.startswith(("/admin/", "/admin?", "/votes/")) else HOME',
             "    return path or HOME",
             "test_where_to_go_after_logging_in_is_ours_to_say",
         ),

@@ -17,7 +17,7 @@ SELF_CHECKING_TESTS = {
     "test_a_contact_does_not_lead_to_our_own_machine",
     "test_a_flood_of_searches_waits_for_itself",
     "test_a_packed_body_is_refused_and_not_unpacked",
-    "test_a_picture_of_a_web_shop_is_fetched_once_and_never_from_the_same_house",
+    "test_an_image_of_a_web_shop_is_fetched_once_and_never_from_the_same_house",
     "test_a_redirect_to_another_host_gets_no_credentials",
     "test_a_search_shows_what_is_proved_and_leaves_out_the_rest",
     "test_each_defence_stops_its_attack",

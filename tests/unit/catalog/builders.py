@@ -46,7 +46,7 @@ class SearchHarness:
 
     def set_quantity(self, seller: str, sku: str, quantity: int) -> None:
         self.stock.update(
-            make_member_id(seller), [(sku.encode() + b"\0", {"quantity_milli": quantity * 1_000, "said_ms": 1})]
+            make_member_id(seller), [(sku.encode() + b"\0", {"quantity_milli": quantity * 1_000, "updated_at_ms": 1})]
         )
 
     def search(self, text: str = "", **options: Any) -> SearchResults:

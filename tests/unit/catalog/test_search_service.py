@@ -47,7 +47,7 @@ def listing(sku: str, title: str) -> Row:
 
 
 def stock(sku: str, quantity: int) -> Row:
-    return STOCK, records.make_stock_key(sku), {"quantity_milli": quantity * 1_000, "said_ms": 1}
+    return STOCK, records.make_stock_key(sku), {"quantity_milli": quantity * 1_000, "updated_at_ms": 1}
 
 
 @pytest.fixture

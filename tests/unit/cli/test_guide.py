@@ -57,7 +57,7 @@ def test_steward_grants_and_revokes_brand_license(member: NodeCli, all_offices: 
     assert "Mill" in output
     assert "Food > Bread, until 2999-12-31" in output
     assert member.invoke("brand", "forbid", "Valley Bread", "Mill").exit_code == 0
-    assert member.run_json("brand", "list")["brands"][0]["licences"] == []
+    assert member.run_json("brand", "list")["brands"][0]["licenses"] == []
     assert member.invoke("brand", "remove", "Valley Bread").exit_code == 0
     assert "This brand does not exist" in member.run_failing("brand", "allow", "Valley Bread", "Mill")
 

@@ -221,11 +221,11 @@ POS_EXPORT = Path(__file__).parents[3] / "examples" / "formats" / "till-export.c
 
 def test_column_mapping_is_suggested_corrected_and_saved(member: NodeCli) -> None:
     assert "Map the columns (--map)" in member.run_failing("stock", "import", str(POS_EXPORT))
-    answers = "WGr=colour\nWGr=title\nWarenbezeichnung=title\n\n"
+    answers = "WGr=color\nWGr=title\nWarenbezeichnung=title\n\n"
     result = member.invoke("stock", "import", str(POS_EXPORT), "--map", stdin=answers)
     assert result.exit_code == 0, result.stderr
     assert "VK brutto         price" in result.stdout
-    assert "'colour' is not a known field" in result.stderr
+    assert "'color' is not a known field" in result.stderr
     assert result.stdout.endswith("3 articles imported.\n")
     assert member.list_skus() == ["4711", "4712", "4713"]
     second_file = member.write_file("Nr;Warenbezeichnung;VK brutto;Strichcode;Best.;WGr\n4714;Salz;1,20;;7;x\n")

@@ -203,9 +203,9 @@ def test_scenario_reports_evaluation_and_input_errors(sole_member: NodeCli) -> N
     args = ("scenario", "energy", "Heat", "--table", "-")
     assert sole_member.invoke("room", *args, stdin="cost = 1 / 0").exit_code == 0
     assert re.search(r"cost +8000 +\?\nsaved +800\n", sole_member.invoke("room", "show", "energy").stdout)
-    (sole_member.work_dir / "picture").write_bytes(b"\xff\xfe\x00\x01")
+    (sole_member.work_dir / "image").write_bytes(b"\xff\xfe\x00\x01")
     assert "is not UTF-8 text" in sole_member.run_failing(
-        "room", "scenario", "energy", "B", "--table", str(sole_member.work_dir / "picture")
+        "room", "scenario", "energy", "B", "--table", str(sole_member.work_dir / "image")
     )
     rows = sole_member.write_file("\n".join(f"r{number} = 1" for number in range(61)))
     assert "at most 60 rows" in sole_member.run_failing("room", "scenario", "energy", "B", "--table", rows)

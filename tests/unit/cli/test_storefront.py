@@ -10,10 +10,10 @@ from tests.unit.cli.runner import VALID_CSV, NodeCli
 def test_storefront_is_created_filled_and_closed(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
     assert "No storefronts yet" in member.invoke("shop", "list").stdout
-    opened = member.invoke("shop", "open", "Mill Lane", "--text", "Ours", "--colour", "#123456").stdout
+    opened = member.invoke("shop", "open", "Mill Lane", "--text", "Ours", "--color", "#123456").stdout
     assert "/shop/mill-lane" in opened
     assert "mill-lane" in member.invoke("shop", "list").stdout
-    assert "six hex digits" in member.run_failing("shop", "open", "Mill Lane", "--colour", "green")
+    assert "six hex digits" in member.run_failing("shop", "open", "Mill Lane", "--color", "green")
     assert "No sections yet" in member.invoke("shop", "show", "mill-lane").stdout
     assert member.invoke("stock", "import", member.write_file(VALID_CSV)).exit_code == 0
     section = ("mill-lane", "For bakers")
@@ -33,12 +33,12 @@ def test_storefront_is_created_filled_and_closed(tmp_path: Path) -> None:
 
 def test_licenses_are_granted_and_revoked(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    assert "No licenses granted" in member.invoke("shop", "licences").stdout
+    assert "No licenses granted" in member.invoke("shop", "licenses").stdout
     terms = ("--commission", "7.5", "--category", "Food > Bread", "--sku", "w1", "--country", "CH", "--for", "1y")
     assert "Granted the license 'Bakers'" in member.invoke("shop", "allow", *terms, "--name", "Bakers").stdout
-    (granted,) = member.run_json("shop", "licences")["licences"]
+    (granted,) = member.run_json("shop", "licenses")["licenses"]
     assert (granted["commission_bp"], granted["category"], granted["skus"]) == (750, ["Food", "Bread"], ["w1"])
-    assert "7.5 %" in member.invoke("shop", "licences").stdout
+    assert "7.5 %" in member.invoke("shop", "licenses").stdout
     assert "not a valid percentage" in member.run_failing("shop", "allow", "--commission", "half")
     assert member.invoke("shop", "forbid", "Bakers").exit_code == 0
     assert "not granted a license with this name" in member.run_failing("shop", "forbid", "Bakers")

@@ -31,7 +31,7 @@ def test_status_shows_progress_per_catalog_and_in_total(capsys: pytest.CaptureFi
     assert capsys.readouterr().out.splitlines() == [
         "Fetching Mill (abababababab): 12,000 of 40,000 records, 1.2 MB from 2 peers, 7,000 records/s, 4 s left.",
         "Waiting to fetch Dairy (abababababab): 400 records missing.",
-        "All 2 catalogues: 12,000 of 40,400 records, 1.2 MB, 7,000 records/s, 5 s left.",
+        "All 2 catalogs: 12,000 of 40,400 records, 1.2 MB, 7,000 records/s, 5 s left.",
     ]
 
 
@@ -39,7 +39,7 @@ def test_long_catalog_list_is_truncated(capsys: pytest.CaptureFixture[str]) -> N
     output.print_sync_status({"fetching": [make_progress_row()] * 25, "totals": {**TOTALS, "remaining_s": None}})
     lines = capsys.readouterr().out.splitlines()
     assert len(lines) == output.MAX_SYNC_LINES + 2
-    assert lines[-2] == "And 15 more catalogues."
+    assert lines[-2] == "And 15 more catalogs."
 
 
 def test_author_fault_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
@@ -90,7 +90,7 @@ def make_sync_status(**changes: Any) -> dict[str, Any]:
         ({"lacking": [f"m{number}" for number in range(9)]}, "m4, ...."),
         (
             {"fetching": [make_progress_row()], "totals": {"missing": 28_000}},
-            "28,000 records of 1 catalogue are missing",
+            "28,000 records of 1 catalog are missing",
         ),
         ({"heard_out": False, "answered": 1}, "1 of 2 nodes have not responded"),
     ],

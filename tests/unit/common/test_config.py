@@ -95,7 +95,7 @@ def test_names_with_special_characters_round_trip(tmp_path: Path, name: str) -> 
             "replica = 'light'\nreplica_max_records = 5",
             "'replica_max_records' in {path} has no effect while 'replica' is \"light\"",
         ),
-        ("most_pictures_mb = -1", "'most_pictures_mb' in {path} must be 0 or more, not -1."),
+        ("max_images_mb = -1", "'max_images_mb' in {path} must be 0 or more, not -1."),
         ("replica = 'scoped'\nreplica_max_records = -1", "'replica_max_records' in {path} must be 0 or more, not -1."),
         (
             "replica = 'scoped'\nreplica_collections = ['Listing']",

@@ -95,14 +95,14 @@ async def test_member_image_is_fetched_from_its_node_and_verified(tmp_path: Path
         anna, bert = await cluster.create_coop("anna", "bert")
         digest = ImageStore(anna.context.data_dir.images).add_own_image(make_image())
         await anna.node.run_action(
-            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", pictures=[digest])])
+            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", images=[digest])])
         )
         await wait_until(lambda: bert.get_roots() == anna.get_roots(), "for the lamp")
-        path = f"/picture/{anna.context.member_id.hex()}/a"
+        path = f"/image/{anna.context.member_id.hex()}/a"
         status, data = await get(bert, f"{path}?size=large")
         assert (status, get_image_size(data)) == (200, (400, 200))
-        assert sha256((await get(anna, f"/pictures/{digest.hex()}"))[1]).digest() == digest
-        assert (await get(bert, f"/picture/{anna.context.member_id.hex()}/b"))[0] == 404
+        assert sha256((await get(anna, f"/images/{digest.hex()}"))[1]).digest() == digest
+        assert (await get(bert, f"/image/{anna.context.member_id.hex()}/b"))[0] == 404
 
 
 @pytest.mark.parametrize("checks", [True, False])
@@ -118,10 +118,10 @@ async def test_external_image_is_fetched_once_and_never_from_loopback(
         (anna,) = await cluster.create_coop("anna")
         url = f"http://127.0.0.1:{server.port}/restart?now=1"
         await anna.node.run_action(
-            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", picture_urls=[url])])
+            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", image_urls=[url])])
         )
         for _ in range(2):
-            status, data = await get(anna, f"/picture/{anna.context.member_id.hex()}/a?size=large")
+            status, data = await get(anna, f"/image/{anna.context.member_id.hex()}/a?size=large")
             assert status == (404 if checks else 200)
         assert server.calls == (0 if checks else 1)
         assert checks or get_image_size(data) == (LARGE_SIZE_PX, LARGE_SIZE_PX // 2)
@@ -139,9 +139,9 @@ async def test_concurrent_requests_share_one_fetch(tmp_path: Path, monkeypatch: 
         (anna,) = await cluster.create_coop("anna")
         url = f"http://127.0.0.1:{server.port}/lamp.png"
         await anna.node.run_action(
-            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", picture_urls=[url])])
+            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", image_urls=[url])])
         )
-        path = f"/picture/{anna.context.member_id.hex()}/a"
+        path = f"/image/{anna.context.member_id.hex()}/a"
         requests = [asyncio.create_task(get(anna, path)) for _ in range(5)]
         await wait_until(lambda: server.calls == 1, "for the upstream request")
         release.set()
@@ -161,16 +161,16 @@ async def test_failed_fetch_is_not_repeated(tmp_path: Path, monkeypatch: pytest.
         (anna,) = await cluster.create_coop("anna")
         url = f"http://127.0.0.1:{server.port}/lamp"
         await anna.node.run_action(
-            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", picture_urls=[url])])
+            lambda tables: _publish(tables, anna, [listing_record("a", "Lamp", image_urls=[url])])
         )
         for size in ("small", "small", "large"):
-            assert (await get(anna, f"/picture/{anna.context.member_id.hex()}/a?size={size}"))[0] == 404
+            assert (await get(anna, f"/image/{anna.context.member_id.hex()}/a?size={size}"))[0] == 404
         assert server.calls == 1
 
 
 async def test_fetch_that_timed_out_in_queue_is_retried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def quick() -> bytes | None:
-        return b"picture"
+        return b"image"
 
     async def fail() -> bytes | None:
         return None
@@ -183,19 +183,19 @@ async def test_fetch_that_timed_out_in_queue_is_retried(tmp_path: Path, monkeypa
             patched.setattr(image_fetcher, "FETCH_TIMEOUT_S", 0)
             async with fetcher._semaphore:
                 assert await fetcher._fetch_unless_failed(b"a", "lamp", quick) is None
-        assert await fetcher._fetch_unless_failed(b"a", "lamp", quick) == b"picture"
+        assert await fetcher._fetch_unless_failed(b"a", "lamp", quick) == b"image"
         assert await fetcher._fetch_unless_failed(b"a", "lamp", fail) is None
         assert await fetcher._fetch_unless_failed(b"a", "lamp", quick) is None, "a failed fetch is not retried"
-        assert await fetcher._fetch_unless_failed(b"b", "lamp", quick) == b"picture", "failures are tracked per member"
+        assert await fetcher._fetch_unless_failed(b"b", "lamp", quick) == b"image", "failures are tracked per member"
 
 
 async def test_versioned_image_url_is_cached_as_immutable(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:
         (anna,) = await cluster.create_coop("anna")
         digest = ImageStore(anna.context.data_dir.images).add_own_image(make_image(600, 600))
-        row = listing_record("a", "Lamp", pictures=[digest])
+        row = listing_record("a", "Lamp", images=[digest])
         await anna.node.run_action(lambda tables: _publish(tables, anna, [row]))
-        path = f"{anna.node.url}/picture/{anna.context.member_id.hex()}/a?size=large"
+        path = f"{anna.node.url}/image/{anna.context.member_id.hex()}/a?size=large"
         async with aiohttp.ClientSession() as client:
             async with client.get(path) as response:
                 assert response.headers["Cache-Control"] == "public, max-age=3600"
@@ -203,7 +203,7 @@ async def test_versioned_image_url_is_cached_as_immutable(tmp_path: Path) -> Non
                 tag = response.headers["ETag"]
             async with client.get(path, headers={"If-None-Match": tag}) as response:
                 assert response.status == 304
-            async with client.get(f"{path}&v={get_image_version({'pictures': [digest.hex()]})}") as response:
+            async with client.get(f"{path}&v={get_image_version({'images': [digest.hex()]})}") as response:
                 assert response.headers["Cache-Control"] == "public, max-age=31536000, immutable"
 
 
@@ -217,6 +217,6 @@ def _publish(tables: Transaction, live_node: LiveNode, rows: list[Record]) -> tu
     return None, live_node.context.publish(tables)
 
 
-def test_multi_picture_jpeg_is_read() -> None:
+def test_multi_image_jpeg_is_read() -> None:
     data = make_image(kind="MPO", save_all=True, append_images=[Image.new("RGB", (40, 20))])
     assert Image.open(BytesIO(resize_image(data, 100))).size == (100, 50)

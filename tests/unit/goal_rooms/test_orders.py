@@ -40,7 +40,7 @@ def set_up_seller(house: RoomEnvironment, name: str) -> None:
 
 
 def place_order(house: RoomEnvironment, name: str = "bakery") -> str:
-    arguments = {"person": {"name": "Bea"}, "agreed": {"most_minor": 1_000_000, "currency": "EUR"}}
+    arguments = {"person": {"name": "Bea"}, "agreed": {"max_minor": 1_000_000, "currency": "EUR"}}
     solar = house.net["solar"].member_id.hex()
     return str(
         house.post.execute(name, order_operations.buy_from_member, member=solar, items=[["panel", 2]], **arguments)[

@@ -99,14 +99,14 @@ def test_invalid_renewal_input_is_rejected(room_env: RoomEnvironment) -> None:
     room = room_env.open_room("bakery")
     for fields, message in (
         ({}, "Enter what expires"),
-        ({"title": "Licence"}, "Enter the expiry date"),
-        ({"title": "Licence", "ends": "2028-01-01", "days": "400"}, "whole number of days up to 366"),
+        ({"title": "License"}, "Enter the expiry date"),
+        ({"title": "License", "ends": "2028-01-01", "days": "400"}, "whole number of days up to 366"),
     ):
         with pytest.raises(InvalidInputError, match=message):
             room_env.perform("bakery", room, "renewal", fields)
-    room_env.perform("bakery", room, "renewal", {"title": "Licence", "ends": "2028-01-01"})
+    room_env.perform("bakery", room, "renewal", {"title": "License", "ends": "2028-01-01"})
     with pytest.raises(InvalidInputError, match="renew, next or end"):
-        room_env.perform("bakery", room, "renew", {"key": "Licence", "answer": "perhaps"})
+        room_env.perform("bakery", room, "renew", {"key": "License", "answer": "perhaps"})
     room_env.write_changes(
         "bakery", room, {"do": "put", "what": "renewal", "key": bytes(8), "set": {"title": "Warranty"}}
     )

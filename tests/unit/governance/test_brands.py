@@ -75,7 +75,7 @@ def test_removing_brand_removes_its_licenses(coop: InMemoryCoop) -> None:
     coop.run_operation("anna", brands.set_brand, name="Valley Bread", mark="https://valley.example/mark.png")
     (brand,) = coop.run_operation("cara", brands.list_brands)["brands"]
     assert (brand["text"], brand["mark"]) == ("Baked here.", "https://valley.example/mark.png")
-    assert [grant["member"] for grant in brand["licences"]] == [coop["bert"].member_id.hex()]
+    assert [grant["member"] for grant in brand["licenses"]] == [coop["bert"].member_id.hex()]
     coop.run_operation("anna", brands.remove_brand, brand="Valley Bread")
     assert coop.run_operation("cara", brands.list_brands)["brands"] == []
 

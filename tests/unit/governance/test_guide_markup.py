@@ -46,7 +46,7 @@ def test_text_is_split_into_blocks() -> None:
         "[x](data:text/html,x)",
         "#hash",
         "-dash",
-        "![x](/own)",
+        "![x](/admin)",
         "<b>bold</b>",
     ],
 )

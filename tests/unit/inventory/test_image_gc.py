@@ -25,7 +25,7 @@ PUBLISHED, LOGO, PENDING, IN_DRAFT, UNREFERENCED, RECENT = (f"{digit}0" * 32 for
 def write_image(directory: Path, name: str, days_ago: float) -> Path:
     path = get_image_path(directory / "own", name)
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_bytes(b"picture")
+    path.write_bytes(b"image")
     os.utime(path, (NOW_S - days_ago * DAY_S,) * 2)
     return path
 
@@ -37,7 +37,7 @@ def images(net: InMemoryCoop) -> ImageStore:
     anna = net["anna"].context
 
     def listing(name: str) -> bytes:
-        return encode({"title": "Lamp", "pictures": [bytes.fromhex(name)]})
+        return encode({"title": "Lamp", "images": [bytes.fromhex(name)]})
 
     def publish(tables: Transaction) -> None:
         tables.pending_edits.add([(LISTING, b"a", listing(PUBLISHED))])

@@ -78,7 +78,7 @@ def test_own_image_limit_error_names_the_setting(tmp_path: Path) -> None:
     store = ImageStore(tmp_path / "full", max_own_bytes=2 * size)
     first = store.add_own_image(make_image(0))
     store.add_own_image(make_image(1))
-    with pytest.raises(NodeError, match="most_own_pictures_mb") as caught:
+    with pytest.raises(NodeError, match="max_own_images_mb") as caught:
         store.add_own_image(make_image(2))
     assert caught.value.status == 507
     assert store.add_own_image(make_image(0)) == first, "a duplicate needs no extra space"

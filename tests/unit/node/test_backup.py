@@ -30,7 +30,7 @@ def pair(net: InMemoryCoop) -> InMemoryCoop:
     net.publish_listings("anna", {"1": "Bread"})
     image = get_image_path(net.get_data_dir("anna").images / "own", IMAGE_DIGEST)
     image.parent.mkdir(parents=True)
-    image.write_bytes(b"picture")
+    image.write_bytes(b"image")
     return net
 
 
@@ -72,7 +72,7 @@ def test_restored_old_backup_catches_up_from_peers(pair: InMemoryCoop, passphras
     pair.publish_listings("anna", {"3": "Cake"})
     assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "2": "Rolls", "3": "Cake"}
     assert anna.version.epoch == 1
-    assert ImageStore(pair.get_data_dir("anna").images).get_own_image(IMAGE_DIGEST) == b"picture"
+    assert ImageStore(pair.get_data_dir("anna").images).get_own_image(IMAGE_DIGEST) == b"image"
 
 
 def test_encrypted_backup_requires_its_passphrase(pair: InMemoryCoop) -> None:
@@ -183,9 +183,9 @@ def test_restore_keeps_images_added_after_backup(pair: InMemoryCoop) -> None:
     pair.stop("anna")
     before = restore_backup(pair, file).previous_path
     store = ImageStore(pair.get_data_dir("anna").images)
-    assert (store.get_own_image(IMAGE_DIGEST), store.get_own_image("0b" * 32)) == (b"picture", b"later")
+    assert (store.get_own_image(IMAGE_DIGEST), store.get_own_image("0b" * 32)) == (b"image", b"later")
     assert before is not None
-    assert ImageStore(before / "pictures").get_own_image("0b" * 32) == b"later"
+    assert ImageStore(before / "images").get_own_image("0b" * 32) == b"later"
 
 
 def test_image_deleted_during_backup_is_skipped(pair: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:

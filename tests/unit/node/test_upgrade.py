@@ -29,7 +29,7 @@ def data_dir(tmp_path: Path) -> DataDirectory:
     keystore.save_keys(directory.keys, keystore.generate_keys(os.urandom)[0], None, os.urandom)
     config.save_config(directory.config, config.NodeConfig(name="Mill"))
     (directory.images / "own").mkdir(parents=True)
-    (directory.images / "own" / ("0a" * 32)).write_bytes(b"picture")
+    (directory.images / "own" / ("0a" * 32)).write_bytes(b"image")
     create_old_database(directory.database)
     return directory
 
@@ -53,7 +53,7 @@ def test_pre_upgrade_backup_holds_the_earlier_version(data_dir: DataDirectory, t
     extracted.create()
     backup._extract_backup(copy, None, extracted)
     assert read_applied_migrations(extracted.database) == before
-    assert [image.path.read_bytes() for image in ImageStore(extracted.images).iter_own_images()] == [b"picture"]
+    assert [image.path.read_bytes() for image in ImageStore(extracted.images).iter_own_images()] == [b"image"]
 
 
 def test_only_latest_pre_upgrade_backup_is_kept(data_dir: DataDirectory) -> None:

@@ -44,7 +44,7 @@ async def get(live_node: LiveNode, path: str, **parameters: Any) -> tuple[int, A
 async def publish(live_node: LiveNode, sku: str, title: str, price: int) -> None:
     rows = [
         listing_record(sku, title, price_minor=price, currency="EUR"),
-        stock_record(sku, said_ms=5, quantity_milli=7_000),
+        stock_record(sku, updated_at_ms=5, quantity_milli=7_000),
     ]
 
     def publish_rows(tables: Transaction) -> Any:

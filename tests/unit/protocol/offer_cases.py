@@ -27,7 +27,7 @@ PRICE = {"title": "Rye bread", "price_minor": 340, "currency": "EUR"}
 def make_shop_catalog(name: str = "Anna's Bakery", *, price_minor: int = 340) -> MemoryCatalog:
     """Return a catalog with a bread listing and 300 filler listings."""
     loaf = records.encode_record(LISTING, KEY, PRICE | {"price_minor": price_minor})
-    stock = records.encode_record(STOCK, KEY + b"\0", {"said_ms": UPDATED_AT_MS, "quantity_milli": 12_000})
+    stock = records.encode_record(STOCK, KEY + b"\0", {"updated_at_ms": UPDATED_AT_MS, "quantity_milli": 12_000})
     profile = records.encode_record(PROFILE, PROFILE_KEY, {"name": name})
     return MemoryCatalog(
         {LISTING: dict(make_listings(300)) | {KEY: loaf}, STOCK: {KEY + b"\0": stock}, PROFILE: {PROFILE_KEY: profile}}

@@ -26,7 +26,7 @@ class OrderEnvironment:
 
     def buy(self, *items: tuple[str, int], **options: Any) -> str:
         """Place an order from bert to anna and return its thread ID."""
-        arguments = {"person": CUSTOMER, "agreed": {"most_minor": 100_000, "currency": "EUR"}} | options
+        arguments = {"person": CUSTOMER, "agreed": {"max_minor": 100_000, "currency": "EUR"}} | options
         anna = self.net["anna"].member_id.hex()
         lines = [list(item) for item in items or (("flour", 3), ("salt", 2))]
         return str(

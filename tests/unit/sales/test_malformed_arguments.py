@@ -59,7 +59,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
         "items": [["flour", 1]],
         "where": {"country": "DE"} | LOCATION_FIELDS,
         "person": {"name": "x", "vat_id": "", "peppol": "", "place": {}, "email": "a@b.c"},
-        "agreed": {"most_minor": 1, "currency": "EUR", "way": ""},
+        "agreed": {"max_minor": 1, "currency": "EUR", "way": ""},
     },
     "order.do": {"order": "", "step": "say", "said": {"text": "a"}, "side": "seller", "stands": 3},
     "order.erase": {"order": ""},

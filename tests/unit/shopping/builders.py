@@ -33,7 +33,9 @@ def product_records(sku: str, title: str, price: int, quantity: int | None = 20,
     record = listing_record(sku, title, price_minor=price, currency="EUR", language="en", **fields)
     now_ms = time.time_ns() // 1_000_000
     return (
-        [record] if quantity is None else [record, stock_record(sku, said_ms=now_ms, quantity_milli=quantity * 1_000)]
+        [record]
+        if quantity is None
+        else [record, stock_record(sku, updated_at_ms=now_ms, quantity_milli=quantity * 1_000)]
     )
 
 

@@ -38,7 +38,7 @@ def test_rfq_is_visible_until_it_expires(tmp_path: Path) -> None:
 def test_invalid_rfq_record_is_ignored(tmp_path: Path) -> None:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    future_rfq = {"title": "From tomorrow", "said_ms": 2**52}
+    future_rfq = {"title": "From tomorrow", "updated_at_ms": 2**52}
     anna.publish_records(
         [
             (RFQ, b"1", encode({"title": 1})),

@@ -71,7 +71,7 @@ VIOLATIONS: list[tuple[str, object, str]] = [
     ("health.twins", 1, "falsely reported as duplicates"),
     ("health.faults", {"unasked": 2}, "2 for unasked"),
     ("health.longest_queue", 20_001, "A queue grew"),
-    ("health.most_parked", 2_001, "deferred 2001"),
+    ("health.max_parked", 2_001, "deferred 2001"),
     ("links.most", 60, "has 60 connections"),
     ("links.fewest", 0, "only 0 connections"),
     ("broadcast.missed", 4, "deliveries are missing"),

@@ -73,7 +73,7 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
         "m017_storefronts",
         "m018_bills",
         "m019_rooms",
-        "m020_purse",
+        "m020_treasury",
         "m021_readers",
         "m022_room_dates",
         "m023_pools",

@@ -25,7 +25,7 @@ from tests.support import postgres
 STEPS = 2_000
 AMOUNTS = (0, 1, 2, 3, 7, 202612, 1_800_000_000_000)
 NAMES = ("", "a", "B", "open", "Mühle", "listing", "buyer", "seller", "guest", "waits", "100 %")
-EXCLUDED = {"connection", "catalogue"}
+EXCLUDED = {"connection", "catalog"}
 UNORDERED_METHODS = {
     *("feeds.keys", "trades.partners", "trades.forgettable", "items.evidence", "rooms.entries", "sales.unheard"),
     *(

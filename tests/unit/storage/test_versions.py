@@ -128,7 +128,7 @@ def test_upgrade_requeues_orders_that_share_a_cart(tmp_path: Path) -> None:
     for thread_id, cart_id in ((b"together", b"b"), (b"alone", None)):
         db.execute(
             "INSERT INTO trade (thread, side, member_id, status, number, title, total_minor, currency, waits_for,"
-            " began_ms, changed_ms, basket_id) VALUES (?, 'buyer', ?, 'received', '', '', 1, 'EUR', '', 1, 1, ?)",
+            " began_ms, changed_ms, cart_id) VALUES (?, 'buyer', ?, 'received', '', '', 1, 'EUR', '', 1, 1, ?)",
             (thread_id, b"anna", cart_id),
         )
         db.execute(

@@ -28,7 +28,7 @@ from tests.support.members import InMemoryCoop
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
-PRICE_LIMIT = {"most_minor": 100_000, "currency": "EUR"}
+PRICE_LIMIT = {"max_minor": 100_000, "currency": "EUR"}
 
 
 @pytest.fixture
@@ -272,7 +272,7 @@ def test_hledger_computes_the_same_balance(net_with_journal: InMemoryCoop, tmp_p
     tool = shutil.which("hledger")
     if tool is None:
         pytest.skip("hledger is not installed")
-    file = tmp_path / "purse.journal"
+    file = tmp_path / "treasury.journal"
     file.write_text(
         net_with_journal.run_operation("bert", treasury_operations.export_treasury_journal)["text"], "utf-8"
     )
@@ -280,14 +280,14 @@ def test_hledger_computes_the_same_balance(net_with_journal: InMemoryCoop, tmp_p
         [tool, "-f", str(file), "balance", "--no-total", "Assets"], capture_output=True, text=True, check=False
     )
     assert result.returncode == 0, result.stderr
-    assert result.stdout.split() == ["249.89", "EUR", "Assets:Purse"]
+    assert result.stdout.split() == ["249.89", "EUR", "Assets:Treasury"]
 
 
 def test_beancount_export_opens_accounts_and_escapes_text(net_with_journal: InMemoryCoop) -> None:
     lines = net_with_journal.run_operation("bert", treasury_operations.export_treasury_journal, form="beancount")[
         "text"
     ].splitlines()
-    assert lines[0] == "2027-01-15 open Assets:Purse"
+    assert lines[0] == "2027-01-15 open Assets:Treasury"
     assert lines.count('2027-01-15 * "A / \'B\', / C" "x , y"') == 3
 
 

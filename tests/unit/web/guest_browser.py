@@ -42,16 +42,16 @@ class GuestBrowser:
         response = await self.shop.request("POST", path, data=fields, headers={**self._headers(), **headers})
         if match := re.match(rf"{self._cookie_name}=([^;]*); (.*)", response.headers.get("Set-Cookie", "")):
             self.cart_cookie = match[1].strip('"')
-            for part in ("Path=/basket", "HttpOnly", "SameSite=Lax"):
+            for part in ("Path=/cart", "HttpOnly", "SameSite=Lax"):
                 assert part in match[2]
         return response
 
     async def add_to_cart(self, *lines: CartLine) -> HttpResponse:
-        return await self.post("/basket", [("add", f"{member}:{quantity}:{sku}") for member, sku, quantity in lines])
+        return await self.post("/cart", [("add", f"{member}:{quantity}:{sku}") for member, sku, quantity in lines])
 
     async def check_out(self, **customer: str) -> HttpResponse:
         """Submit the checkout form, by default as Gil Guest."""
-        return await self.post("/basket/send", hidden_fields(await self.page("/basket/send")) | CUSTOMER | customer)
+        return await self.post("/cart/send", hidden_fields(await self.page("/cart/send")) | CUSTOMER | customer)
 
     async def buy(self, *lines: CartLine) -> str:
         """Add items, check out and return the path of the order page."""

@@ -23,14 +23,14 @@ from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, 
 from tests.unit.web.harness import MemberNode, RunningNode, listing_record, running_node, stock_record
 
 MEMBER_NAMES = ("anna", "bert", "carl", "dora")
-ORDER_TOKEN = "basket-of-a-guest-of-anna-AA"
+ORDER_TOKEN = "cart-of-a-guest-of-anna-AA"
 """Access token of a guest's order."""
 FEE_EFFECT = {"what": "number", "name": "fee_bp"}
 ALL_LISTING_FIELDS = {
     "brand": "Forge",
     "text": "Steel",
     "category": ["Tools", "Hammers"],
-    "attributes": {"colour": "red"},
+    "attributes": {"color": "red"},
     "gtin": "4006381333931",
     "mpn": "F-1",
     "unit": "KGM",
@@ -42,8 +42,8 @@ ALL_LISTING_FIELDS = {
     "tax_bp": 1900,
     "tax_included": True,
     "url": "https://anna.example/h",
-    "picture_urls": ["https://anna.example/h.jpg"],
-    "pictures": [b"\x07" * 32],
+    "image_urls": ["https://anna.example/h.jpg"],
+    "images": [b"\x07" * 32],
 }
 
 
@@ -100,7 +100,7 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
         await node.perform(inventory_operations.set_profile, profile=profile)
         await node.publish(
             listing_record("H-1", "Hammer", price_minor=1250, currency="EUR", **ALL_LISTING_FIELDS),
-            stock_record("H-1", said_ms=1, quantity_milli=2500),
+            stock_record("H-1", updated_at_ms=1, quantity_milli=2500),
             *(listing_record(f"n{number}", f"Nail {number} mm") for number in range(30)),
         )
         await node.publish(
@@ -109,7 +109,7 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
             )
         )
         await node.perform(
-            storefront_operations.set_storefront, name="Corner", text="Well made", colour="#123456", logo=bytes(32)
+            storefront_operations.set_storefront, name="Corner", text="Well made", color="#123456", logo=bytes(32)
         )
         await node.perform(sections.set_section, front="corner", name="Tools", text="For life")
         await node.perform(

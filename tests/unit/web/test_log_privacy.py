@@ -63,7 +63,7 @@ async def test_log_contains_no_personal_data(tmp_path: Path, monkeypatch: pytest
     async with running_node(coop.shops[0]) as node:
         guest, members = GuestBrowser(node), await member_ids(node)
         await guest.add_to_cart((members["The Mill"], "w1", 2))
-        order_response = await guest.post("/basket/send", hidden_fields(await guest.page("/basket/send")) | CUSTOMER)
+        order_response = await guest.post("/cart/send", hidden_fields(await guest.page("/cart/send")) | CUSTOMER)
         order = str(order_response.headers["Location"]).partition("?")[0]
         goal_response = await guest.post("/goal", GOAL_FORM | {"ask": members["Corner Shop"]})
         room = str(goal_response.headers["Location"]).partition("?")[0]

@@ -27,7 +27,7 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
     anna.publish_records(
         [
             listing_record("rye", "Rye bread", price_minor=420, currency="EUR"),
-            stock_record("rye", said_ms=1, available=True),
+            stock_record("rye", updated_at_ms=1, available=True),
         ]
     )
     anna.publish_records([name, *(listing_record(f"x{number}", "Thing") for number in range(300))])

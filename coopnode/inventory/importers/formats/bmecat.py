@@ -140,7 +140,7 @@ def _parse_listing(record: XmlRecord, catalog: _CatalogHeader) -> ImportedListin
                 "tags": fields.parse_tags("\n".join(find_all_texts(details, "KEYWORD")), "\n"),
                 "category": [] if group is None else catalog.category_path(catalog.group_ids[group]),
                 "language": catalog.language,
-                "picture_urls": images,
+                "image_urls": images,
                 "url": next(iter(links), ""),
             }
         ),

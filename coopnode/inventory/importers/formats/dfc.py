@@ -126,7 +126,7 @@ def _parse_listing(number: int, product: GraphNode, graph: _Graph, currency: str
         **fields.drop_empty(
             {
                 "text": html_to_text(_as_text(product.get("description"))),
-                "picture_urls": fields.filter_urls(
+                "image_urls": fields.filter_urls(
                     _as_text(entry) or _get_id(entry) for entry in _as_list(product.get("image"))
                 ),
                 "category": _parse_category(product),

@@ -101,7 +101,7 @@ def _parse_listing(origin: TableRow | XmlRecord, item: FeedItemFields, currency:
                 "mpn": first_value("mpn"),
                 "category": _parse_category(first_value("product_type"), first_value("google_product_category")),
                 "url": next(iter(fields.filter_urls(item.get("link", ()))), ""),
-                "picture_urls": fields.filter_urls([first_value("image_link"), *item.get("additional_image_link", ())]),
+                "image_urls": fields.filter_urls([first_value("image_link"), *item.get("additional_image_link", ())]),
                 "variant_of": first_value("item_group_id"),
                 "weight_g": fields.parse_weight_g(first_value("shipping_weight", "product_weight")),
                 "attributes": _parse_attributes(item, first_value("condition")),

@@ -106,8 +106,8 @@ ALIASES: dict[str, tuple[str, ...]] = {
     "minimum": ("minimum order", "mindestmenge", "mindestbestellmenge", "quantité minimale", "commande minimale"),
     "language": ("sprache", "langue"),
     "url": ("link", "webseite", "lien"),
-    "picture_urls": ("pictures", "picture", "image", "images", "bild", "bilder", "bild-url", "photo", "photos"),
-    "picture_hashes": (),
+    "image_urls": ("pictures", "picture", "image", "images", "bild", "bilder", "bild-url", "photo", "photos"),
+    "image_hashes": (),
     "variant_of": ("variante von", "variante de"),
     "attributes": ("properties", "eigenschaften", "merkmale"),
 }
@@ -381,13 +381,13 @@ _SIMPLE_PARSERS: dict[str, Callable[[str], Any]] = {
     "tax_included": fields.parse_bool,
     "language": str,
     "url": str,
-    "picture_urls": lambda cell: fields.filter_urls(split_list(cell, ",|")),
-    "picture_hashes": _parse_image_hashes,
+    "image_urls": lambda cell: fields.filter_urls(split_list(cell, ",|")),
+    "image_hashes": _parse_image_hashes,
     "variant_of": str,
 }
 _CACHED_FIELDS = frozenset({"unit", "pack", "brand", "category", "tags", "tax_percent", "tax_included", "language"})
 _MAX_CACHE_ENTRIES = 20_000
-_LISTING_FIELD = {"pack": "pack_milli", "picture_hashes": "pictures", "tax_percent": "tax_bp"}
+_LISTING_FIELD = {"pack": "pack_milli", "image_hashes": "images", "tax_percent": "tax_bp"}
 
 
 FORMAT = ImportFormat(

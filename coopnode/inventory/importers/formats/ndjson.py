@@ -51,8 +51,8 @@ def _parse_line(number: int, line: str) -> ImportedListing | BadRow:
     try:
         data = parse_json(line)
         listing: dict[str, Any] = dict(data["listing"])
-        if "pictures" in listing:
-            listing["pictures"] = [b64decode(encoded, validate=True) for encoded in listing["pictures"]]
+        if "images" in listing:
+            listing["images"] = [b64decode(encoded, validate=True) for encoded in listing["images"]]
         return ImportedListing(
             str(data["sku"]), listing, tuple(_parse_stock(**level) for level in data.get("stock", ())), number
         )

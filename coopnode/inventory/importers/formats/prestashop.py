@@ -203,7 +203,7 @@ class _ProductRow:
                     "mpn": self.get("mpn"),
                     "category": self._parse_category(),
                     "tags": fields.parse_tags(self.get("tags"), ","),
-                    "picture_urls": self._parse_image_urls(),
+                    "image_urls": self._parse_image_urls(),
                     "url": self.get("link to product", "link to product page"),
                     "weight_g": self._parse_weight_g() or None,
                     "attributes": self._parse_features()
@@ -215,7 +215,7 @@ class _ProductRow:
 
     def _parse_variant_overrides(self) -> dict[str, Any]:
         """Return the fields that a row of the variant table overrides."""
-        overrides = fields.drop_empty({"mpn": self.get("mpn"), "picture_urls": self._parse_image_urls()})
+        overrides = fields.drop_empty({"mpn": self.get("mpn"), "image_urls": self._parse_image_urls()})
         return (
             overrides
             | self._parse_minimum()

@@ -37,8 +37,8 @@ _COLUMN_ALIASES: dict[str, tuple[str, ...]] = {
     "tracker": ("variant inventory tracker", "inventory tracker"),
     "quantity": ("variant inventory qty", "inventory quantity"),
     "policy": ("variant inventory policy", "continue selling when out of stock"),
-    "picture": ("image src", "product image url"),
-    "variant picture": ("variant image", "variant image url"),
+    "image": ("image src", "product image url"),
+    "variant image": ("variant image", "variant image url"),
     "mpn": ("google shopping / mpn",),
 }
 _OPTIONS = (1, 2, 3)
@@ -87,7 +87,7 @@ class ShopifyProduct:
         self._columns = columns
         self._currency = currency
         self._option_names = [rows[0].get(f"option{n} name") for n in _OPTIONS]
-        self._image_urls = [self._get_cell(row, "picture") for row in rows]
+        self._image_urls = [self._get_cell(row, "image") for row in rows]
 
     def parse_variants(self) -> Iterator[RowResult]:
         """Yield a result for each variant."""
@@ -137,7 +137,7 @@ class ShopifyProduct:
             "brand": self._get_cell(first, "brand"),
             "category": self._parse_category(),
             "tags": fields.parse_tags(self._get_cell(first, "tags"), ","),
-            "picture_urls": fields.filter_urls([self._get_cell(row, "variant picture"), *self._image_urls]),
+            "image_urls": fields.filter_urls([self._get_cell(row, "variant image"), *self._image_urls]),
             "mpn": self._get_cell(row, "mpn"),
             "weight_g": self._parse_weight_g(row),
         }

@@ -69,7 +69,7 @@ def _parse_listing(record: XmlRecord, currency: str) -> ImportedListing:
                 "mpn": find_text(item, "ManufacturersItemIdentification/ID"),
                 "tags": fields.parse_tags("\n".join(find_all_texts(item, "Keyword")), "\n"),
                 "category": category,
-                "picture_urls": fields.filter_urls(link for is_image, link in documents if is_image),
+                "image_urls": fields.filter_urls(link for is_image, link in documents if is_image),
                 "url": next(iter(fields.filter_urls(link for is_image, link in documents if not is_image)), ""),
                 "attributes": fields.build_attributes([*properties, *codes]),
             }

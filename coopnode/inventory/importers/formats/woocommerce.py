@@ -28,7 +28,7 @@ _COMMA = re.compile(r"(?<!\\),")
 _ATTRIBUTE = re.compile(r"attribute (\d+) name")
 _WEIGHT = re.compile(r"weight \((kg|g|lbs|oz)\)")
 _GRAMS_PER_UNIT = {"kg": Decimal(1000), "g": Decimal(1), "lbs": Decimal("453.59237"), "oz": Decimal("28.349523125")}
-_INHERITED_FIELDS = ("text", "category", "tags", "picture_urls", "brand")
+_INHERITED_FIELDS = ("text", "category", "tags", "image_urls", "brand")
 
 
 def matches_format(columns: frozenset[str]) -> bool:
@@ -125,7 +125,7 @@ class WooCommerceRowParser:
             "text": text,
             "category": fields.parse_category_path(_split_list(row.get("categories"))[0]),
             "tags": fields.parse_tags(row.get("tags"), ","),
-            "picture_urls": fields.filter_urls(_split_list(row.get("images"))),
+            "image_urls": fields.filter_urls(_split_list(row.get("images"))),
             "brand": _split_list(row.get("brands"))[0],
             "attributes": self._parse_attributes(row),
             "weight_g": self._parse_weight_g(row),

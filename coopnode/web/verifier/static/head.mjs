@@ -1,4 +1,4 @@
-// The signed summary of a catalogue, and records that come with their proofs. Specification, sections 8 and 7.7.
+// The signed summary of a catalog, and records that come with their proofs. Specification, sections 8 and 7.7.
 
 import { bigEndian, compare, need, same } from "./bytes.mjs";
 import { decode } from "./encoding.mjs";

@@ -134,7 +134,7 @@ const KINDS = {
     state: bin(32),
   },
   final: { teller_epoch: int(0, MAX_EPOCH), slot, page: bin(32) },
-  reconvene: { parent: bin(32), said_ms: int(0, MAX_MS) },
+  reconvene: { parent: bin(32), updated_at_ms: int(0, MAX_MS) },
 };
 const ENVELOPE = {
   v: int(0, 255),

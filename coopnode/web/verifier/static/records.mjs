@@ -1,4 +1,4 @@
-// What a catalogue may say: listing, stock, profile. Specification, section 6.
+// What a catalog may say: listing, stock, profile. Specification, section 6.
 //
 // A record that breaks a rule here counts as absent. Unknown fields are ignored, so that a newer node can say more.
 
@@ -66,8 +66,8 @@ const COLLECTIONS = {
       minimum: int(1, 10 ** 9),
       mpn: text(1, 100),
       pack_milli: int(1, MAX_AMOUNT),
-      picture_urls: list(1, 16, link),
-      pictures: list(1, 16, bin(32)),
+      image_urls: list(1, 16, link),
+      images: list(1, 16, bin(32)),
       price_minor: int(0, MAX_AMOUNT),
       price_steps: priceSteps,
       tags: list(1, 32, text(1, 100)),
@@ -83,7 +83,7 @@ const COLLECTIONS = {
       "price_minor" in said === "currency" in said && (!("price_steps" in said) || "price_minor" in said),
   },
   stock: {
-    required: { said_ms: int(0, MAX_MS) },
+    required: { updated_at_ms: int(0, MAX_MS) },
     optional: { quantity_milli: int(0, MAX_AMOUNT), available: bool },
     whole: (said) => "quantity_milli" in said !== "available" in said,
   },
@@ -103,7 +103,7 @@ const COLLECTIONS = {
   },
   storefront: {
     required: { name: text(1, 120) },
-    optional: { colour: int(0, 0xffffff), logo: bin(32), text: lines(0, 8000) },
+    optional: { color: int(0, 0xffffff), logo: bin(32), text: lines(0, 8000) },
   },
   section: {
     required: { name: text(1, 120) },
@@ -129,7 +129,7 @@ const COLLECTIONS = {
       free_from_minor: int(0, MAX_AMOUNT),
       members: list(1, 256, member),
       minimum_minor: int(0, MAX_AMOUNT),
-      most_g: int(1, 10 ** 9),
+      max_g: int(1, 10 ** 9),
       name: text(1, 120),
       per_km_minor: int(0, MAX_AMOUNT),
       per_stop_minor: int(0, MAX_AMOUNT),
@@ -142,7 +142,7 @@ const COLLECTIONS = {
     whole: (said) => "currency" in said || !MONEY.some((name) => name in said),
   },
   wanted: {
-    required: { title: text(1, 500), said_ms: int(0, MAX_MS) },
+    required: { title: text(1, 500), updated_at_ms: int(0, MAX_MS) },
     optional: {
       budget_minor: int(0, MAX_AMOUNT),
       currency,

@@ -135,7 +135,7 @@ function offerOf({ answers, found }, nowMs) {
     title: quoted(listing.title),
     price: listing.price_minor === undefined ? "price on request" : price(listing.price_minor, listing.currency),
     seller: profile ? quoted(profile.name) : `member ${hex(head.memberId).slice(0, 12)}`,
-    stock: stock ? `${inStock(stock)}, said ${ago(nowMs - stock.said_ms)}` : "stock not told",
+    stock: stock ? `${inStock(stock)}, said ${ago(nowMs - stock.updated_at_ms)}` : "stock not told",
   };
 }
 

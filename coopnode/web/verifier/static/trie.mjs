@@ -1,4 +1,4 @@
-// The shape and hash of a catalogue, and proofs that a record is in it or is not. Specification, section 7.
+// The shape and hash of a catalog, and proofs that a record is in it or is not. Specification, section 7.
 //
 // The same tree holds the state of the co-op (10.6), so one climb serves both.
 

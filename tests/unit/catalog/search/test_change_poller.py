@@ -25,7 +25,7 @@ def test_poller_reports_changes_since_last_poll(tmp_path: Path) -> None:
     store.read(poller.mark_all_seen)
     assert store.read(poller.poll) == []
 
-    anna.publish_records([listing_record("b", "Saw"), stock_record("b", said_ms=1, quantity_milli=1_000)])
+    anna.publish_records([listing_record("b", "Saw"), stock_record("b", updated_at_ms=1, quantity_milli=1_000)])
     removals: Any = (LISTING, make_listing_key("a"), None)
     anna.publish_records([removals, listing_record("b", "Hand saw")])
     ((stream, changed, seq),) = store.read(poller.poll)

@@ -22,7 +22,7 @@ from tests.unit.web.harness import wait_until
 
 ANNA, BERT = (StreamId(bytes([byte]) * 20, STREAM_PUBLIC) for byte in (1, 2))
 HAMMER = records.encode_record(LISTING, b"1", {"title": "Hammer"})
-IN_STOCK = records.encode_record(STOCK, make_stock_key("1"), {"said_ms": 1, "quantity_milli": 1_000})
+IN_STOCK = records.encode_record(STOCK, make_stock_key("1"), {"updated_at_ms": 1, "quantity_milli": 1_000})
 
 
 @pytest.fixture

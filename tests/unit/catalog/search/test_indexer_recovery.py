@@ -206,7 +206,7 @@ async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, m
     await search_indexer.start(on_writer)
     listing_seq = feed(publish_rows(anna, {b"flour": encode_title("wheat flour")}))
     await wait_for(lambda: search_indexer.index.checkpoint == listing_seq)
-    stock_seq = feed(publish_rows(anna, {b"flour": encode({"said_ms": 1, "quantity_milli": 5})}, STOCK))
+    stock_seq = feed(publish_rows(anna, {b"flour": encode({"updated_at_ms": 1, "quantity_milli": 5})}, STOCK))
     await wait_for(lambda: search_indexer.searchable_seq == stock_seq)
     assert search_indexer.index.checkpoint == listing_seq, "the update is visible immediately, without a commit"
     listing_seq = feed(publish_rows(anna, {b"bread": encode_title("rye bread")}))
@@ -215,7 +215,7 @@ async def test_stock_updates_do_not_commit_index_until_idle(anna: NodeContext, m
     monkeypatch.setattr(indexer, "REFRESH_DELAYS_S", (0.01,))
     listing_seq = feed(publish_rows(anna, {b"cake": encode_title("plum cake")}))
     await wait_for(lambda: search_indexer.index.checkpoint == listing_seq)
-    stock_seq = feed(publish_rows(anna, {b"flour": encode({"said_ms": 2, "quantity_milli": 4})}, STOCK))
+    stock_seq = feed(publish_rows(anna, {b"flour": encode({"updated_at_ms": 2, "quantity_milli": 4})}, STOCK))
     await wait_for(lambda: search_indexer.index.checkpoint == stock_seq)
     await search_indexer.stop()
     writer.shutdown()

@@ -38,7 +38,7 @@ class StockHarness:
         rows: Any = [
             (STOCK, make_stock_key(str(sku)), None)
             if count is None
-            else stock_record(str(sku), said_ms=1, quantity_milli=count)
+            else stock_record(str(sku), updated_at_ms=1, quantity_milli=count)
             for sku, count in quantities.items()
         ]
         self._anna.publish_records(rows)

@@ -28,11 +28,11 @@ def test_title_normalization_subject_and_length(title: str, folded: str, subject
 
 
 def test_query_is_split_into_words_phrases_and_filters() -> None:
-    parsed = query_parser.parse_query('red "wood screw" colour:blue size:"very big" 978-3-16')
+    parsed = query_parser.parse_query('red "wood screw" color:blue size:"very big" 978-3-16')
     assert [(chunk.text, chunk.is_phrase, chunk.name, chunk.value) for chunk in parsed.tokens] == [
         ("red", False, "", ""),
         ("wood screw", True, "", ""),
-        ("colour blue", False, "colour", "blue"),
+        ("color blue", False, "color", "blue"),
         ("size very big", False, "size", "very big"),
         ("978-3-16", False, "", ""),
     ]

@@ -154,7 +154,7 @@ def test_proof_verifies_after_reconvening(create_chain: Any) -> None:
     chain.write()
     for rest in (chain.members[:4], chain.members[:3]):
         before = chain.roster
-        calls = [chain.says(caller, RECONVENE, parent=before.block_id, said_ms=chain.now_ms) for caller in rest]
+        calls = [chain.says(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms) for caller in rest]
         chain.wait(30)
         chain.roster = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.known)
         block = chain.page()

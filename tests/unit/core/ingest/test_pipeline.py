@@ -384,7 +384,7 @@ def test_rejected_statements_are_counted_by_reason(pair: tuple[MemberNode, Membe
             RejectionReason.UNKNOWN_PROPOSAL,
         ),
         (
-            sign_statement(anna, statements.RECONVENE, parent=bytes(32), said_ms=0),
+            sign_statement(anna, statements.RECONVENE, parent=bytes(32), updated_at_ms=0),
             IngestStatus.REJECTED,
             RejectionReason.WRONG_PARENT,
         ),

@@ -36,7 +36,7 @@ BREAD = ImportedListing(
         "attributes": {"Crust": 'dark "brown"'},
         "tax_bp": 750,
         "weight_g": 1_050,
-        "picture_urls": ["https://mill.example/a,b.jpg", "https://mill.example/c.jpg"],
+        "image_urls": ["https://mill.example/a,b.jpg", "https://mill.example/c.jpg"],
         "url": "https://mill.example/rye",
         "variant_of": "RYE",
     },

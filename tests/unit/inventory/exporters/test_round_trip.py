@@ -52,8 +52,8 @@ LISTINGS = st.fixed_dictionaries(
         "tax_included": st.booleans(),
         "language": st.sampled_from(["de", "fr-CH"]),
         "url": URLS.map(lambda urls: urls[0]),
-        "picture_urls": URLS.map(lambda urls: list(dict.fromkeys(urls))),
-        "pictures": st.lists(st.binary(min_size=32, max_size=32), min_size=1, max_size=2),
+        "image_urls": URLS.map(lambda urls: list(dict.fromkeys(urls))),
+        "images": st.lists(st.binary(min_size=32, max_size=32), min_size=1, max_size=2),
         "variant_of": single_line_text(),
     },
 )
@@ -154,7 +154,7 @@ def test_unescaped_cells_from_other_programs_are_parsed() -> None:
     "line",
     [
         *("nonsense", "[]", '{"sku": "A1"}', '{"sku": "A1", "listing": 5}'),
-        '{"sku": "A1", "listing": {"pictures": ["%"]}}',
+        '{"sku": "A1", "listing": {"images": ["%"]}}',
         '{"sku": "A1", "listing": {"title": "\\ud800"}}',
     ],
 )

@@ -67,7 +67,7 @@ def test_unknown_headers_are_mapped_by_cell_values(tmp_path: Path) -> None:
         "a3": ("price", MappingReason.MONEY),
         "a4": ("quantity", MappingReason.COUNTS),
         "a5": ("gtin", MappingReason.BARCODES),
-        "a6": ("picture_urls", MappingReason.PICTURES),
+        "a6": ("image_urls", MappingReason.IMAGES),
     }
 
 

@@ -27,7 +27,7 @@ def make_rows(sku: str, quantity: int, updated_at_ms: int, title: str = "Flour")
         (
             STOCK,
             stock_key,
-            records.encode_record(STOCK, stock_key, {"quantity_milli": quantity, "said_ms": updated_at_ms}),
+            records.encode_record(STOCK, stock_key, {"quantity_milli": quantity, "updated_at_ms": updated_at_ms}),
         ),
     ]
 
@@ -70,14 +70,14 @@ def test_only_changed_records_are_published(shop: ImportingMember) -> None:
     assert shop.run_import(*updated)[1] == 0
     updated[7], updated[8] = make_rows("A7", 2_000, now_ms + 2), make_rows("A8", 1_000, now_ms + 2, "Rye")
     assert shop.run_import(*updated)[1] == 2
-    assert (shop.get_stock("A7")["quantity_milli"], shop.get_stock("A8")["said_ms"]) == (2_000, now_ms)
+    assert (shop.get_stock("A7")["quantity_milli"], shop.get_stock("A8")["updated_at_ms"]) == (2_000, now_ms)
 
 
 def test_unchanged_quantity_is_republished_after_a_day(shop: ImportingMember) -> None:
     now_ms = shop.context.env.now_ms()
     shop.run_import(make_rows("A1", 1_000, now_ms - STOCK_REFRESH_MS))
     assert shop.run_import(make_rows("A1", 1_000, now_ms))[1] == 1
-    assert shop.get_stock("A1")["said_ms"] == now_ms
+    assert shop.get_stock("A1")["updated_at_ms"] == now_ms
 
 
 def test_stock_without_listing_is_skipped_and_counted(shop: ImportingMember) -> None:

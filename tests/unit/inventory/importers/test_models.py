@@ -23,8 +23,8 @@ def test_listing_yields_listing_and_stock_records() -> None:
     ]
     assert [records.decode_record(*record) for record in encoded] == [
         {"title": "Bolt", "price_minor": 12, "currency": "EUR"},
-        {"said_ms": 1_700_000_000_000, "quantity_milli": 2500},
-        {"said_ms": 1_700_000_000_000, "available": True},
+        {"updated_at_ms": 1_700_000_000_000, "quantity_milli": 2500},
+        {"updated_at_ms": 1_700_000_000_000, "available": True},
     ]
 
 

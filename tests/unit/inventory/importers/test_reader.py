@@ -83,7 +83,7 @@ def test_example_listings_have_expected_values() -> None:
     assert find_product("household-and-electrical.csv", "WASHER").listing["price_minor"] == 104900
     assert find_product("garden-and-seeds.csv", "TOM-MAT-PO").listing["variant_of"] == "TOM-MAT"
     helmet = find_product("bicycle-workshop.csv", "HE-WH-52-57 cm")
-    assert len(helmet.listing["picture_urls"]) == 2
+    assert len(helmet.listing["image_urls"]) == 2
 
 
 @pytest.mark.parametrize("name", EXAMPLES)

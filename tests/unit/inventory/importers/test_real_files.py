@@ -41,7 +41,7 @@ def test_bmecat_sample() -> None:
                 "price_steps": [[100, 130090]],
                 "tax_bp": 1900,
                 "tax_included": False,
-                "picture_urls": ["https://example.com/images/55-K-31.jpg"],
+                "image_urls": ["https://example.com/images/55-K-31.jpg"],
                 # The barcode has a wrong check digit, and the ECLASS code has no name.
                 "attributes": {"Netzspannung": "110, 220 V", "ECLASS-5.1": "19010203", "Barcode": "8712670911213"},
             },
@@ -66,7 +66,7 @@ def test_google_merchant_sample() -> None:
         "weight_g": 43,
         "variant_of": "dz1",
         "url": "http://www.example.com/shop?products=variants-apparel-upi&color=Black&size=44mm&country=US",
-        "picture_urls": ["http://www.example.com/image/watch-black.png"],
+        "image_urls": ["http://www.example.com/image/watch-black.png"],
         "attributes": {
             "Colour": "Black",
             "Size": "44mm",

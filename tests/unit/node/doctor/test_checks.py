@@ -68,10 +68,10 @@ def test_missing_and_corrupt_images_are_reported(net: InMemoryCoop, data_dir: Da
     image_store = ImageStore(data_dir.images)
     name = image_store.add_own_image(make_image())
     net.start("anna")
-    lamp = {"title": "Lamp", "pictures": [name]}
+    lamp = {"title": "Lamp", "images": [name]}
     net.run_operation("anna", inventory_operations.add_listing, sku="lamp", listing=lamp)
     net.stop("anna")
-    (finding,) = [item for item in get_findings(data_dir, net.clock) if item.component == "pictures"]
+    (finding,) = [item for item in get_findings(data_dir, net.clock) if item.component == "images"]
     assert (finding.status, finding.message) == (
         CheckStatus.OK,
         "Your images: 1, 0.0 MB. Cached images of other members: 0, 0.0 MB.",

@@ -61,8 +61,8 @@ def test_healthy_data_directory_is_not_modified(scenario: CoopSnapshot, data_dir
         ("words", "UPDATE letter SET private = CAST(substr(private, 1, 20) || x'00' AS BLOB)"),
         ("words", "UPDATE item SET data = CAST(x'00' || substr(data, 2) AS BLOB) WHERE kind = 'heads'"),
         ("minutes", "UPDATE page SET data = CAST(substr(data, 1, 200) AS BLOB) WHERE slot = 1"),
-        ("catalogues", "UPDATE chunk_entries SET entries = CAST(x'00' || substr(entries, 2) AS BLOB)"),
-        ("catalogues", "DELETE FROM chunk_body"),
+        ("catalogs", "UPDATE chunk_entries SET entries = CAST(x'00' || substr(entries, 2) AS BLOB)"),
+        ("catalogs", "DELETE FROM chunk_body"),
     ],
 )
 def test_logical_corruption_is_found_by_signatures_and_hashes(

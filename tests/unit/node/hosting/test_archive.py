@@ -33,9 +33,9 @@ def exported(tmp_path: Path) -> tuple[DataDirectory, Path, str]:
     shop.core.write(sessions.create_session, ENV, "a browser")
     shop.core.write(sessions.create_login_token, ENV)
     data_dir = shop.core.data_dir
-    (data_dir.path / "pictures" / "own" / "0a").mkdir(parents=True)
-    (data_dir.path / "pictures" / "own" / "0a" / IMAGE_HASH).write_bytes(b"picture")
-    (data_dir.path / "pictures" / "others").mkdir()
+    (data_dir.path / "images" / "own" / "0a").mkdir(parents=True)
+    (data_dir.path / "images" / "own" / "0a" / IMAGE_HASH).write_bytes(b"image")
+    (data_dir.path / "images" / "others").mkdir()
     coop.close()
     file = tmp_path / "mill.coopnode"
     return data_dir, file, archive.export_node(data_dir, file, ENV)
@@ -45,9 +45,9 @@ def test_import_restores_data_without_sessions(exported: tuple[DataDirectory, Pa
     old, file, code = exported
     new = DataDirectory(tmp_path / "new" / "home")
     archive.import_node(file, code, new)
-    assert {entry.name for entry in new.path.iterdir()} == {"keys.json", "config.toml", "node.db", "pictures"}
+    assert {entry.name for entry in new.path.iterdir()} == {"keys.json", "config.toml", "node.db", "images"}
     assert new.keys.read_bytes() == old.keys.read_bytes()
-    assert ImageStore(new.images).get_own_image(IMAGE_HASH) == b"picture"
+    assert ImageStore(new.images).get_own_image(IMAGE_HASH) == b"image"
     assert new.keys.stat().st_mode & 0o077 == 0
     assert file.stat().st_mode & 0o077 == 0
     context, lock = open_context(new, ENV, None)
@@ -79,7 +79,7 @@ def test_all_files_are_synced_before_keys_appear(
 
     monkeypatch.setattr(os, "fsync", record_fsync)
     archive.import_node(file, code, new)
-    assert synced >= {"keys.json", "config.toml", "node.db", "pictures", "own", "0a", IMAGE_HASH}
+    assert synced >= {"keys.json", "config.toml", "node.db", "images", "own", "0a", IMAGE_HASH}
 
 
 def test_epoch_would_not_advance_with_high_water_mark(
@@ -152,8 +152,8 @@ def make_symlink(name: str, target: str) -> tarfile.TarInfo:
         tarfile.TarInfo("../keys.json"),
         tarfile.TarInfo("/etc/passwd"),
         tarfile.TarInfo("high-water.json"),
-        tarfile.TarInfo("pictures/own/../../keys.json"),
-        tarfile.TarInfo("pictures/own/.."),
+        tarfile.TarInfo("images/own/../../keys.json"),
+        tarfile.TarInfo("images/own/.."),
         make_symlink("keys.json", "/etc/passwd"),
     ],
     ids=lambda entry: entry.name,

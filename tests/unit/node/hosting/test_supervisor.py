@@ -129,7 +129,7 @@ def test_tenant_keeps_own_settings_and_gets_host_overrides(
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
     settings = config.load_config(tenant.data_dir.config)
-    assert (settings.most_listings, settings.most_disk_mb) == (tenant.max_listings, tenant.max_disk_mb)
+    assert (settings.max_listings, settings.max_disk_mb) == (tenant.max_listings, tenant.max_disk_mb)
     assert (settings.name, settings.currency, settings.port, settings.replica) == ("Mill", "CHF", 0, "light")
     assert settings.public_url == "https://harbour.example/at/mill"
     assert settings.hosting_url == "https://harbour.example"

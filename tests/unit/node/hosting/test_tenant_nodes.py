@@ -23,7 +23,7 @@ def shop(tmp_path: Path) -> Iterator[MemberNode]:
     """Return a tenant that has reached its limit of two listings."""
     coop = LocalCoop(tmp_path)
     (mill,) = coop.create("mill")
-    mill.core.config = replace(mill.core.config, most_listings=2, public_url="https://harbour.example/at/mill")
+    mill.core.config = replace(mill.core.config, max_listings=2, public_url="https://harbour.example/at/mill")
     for sku in ("P1", "P2"):
         mill.run_operation(inventory_operations.add_listing, sku=sku, listing={"title": "A jug"})
     yield mill
@@ -54,14 +54,14 @@ def test_listings_can_be_edited_and_replaced_at_limit(shop: MemberNode) -> None:
 
 
 def test_listings_can_be_edited_above_lowered_limit(shop: MemberNode) -> None:
-    shop.core.config = replace(shop.core.config, most_listings=1)
+    shop.core.config = replace(shop.core.config, max_listings=1)
     shop.run_operation(inventory_operations.add_listing, sku="P2", listing={"title": "A blue jug"})
     shop.run_operation(inventory_operations.remove_listing, sku="P1")
     assert list_skus(shop) == ["P2"]
 
 
 def test_zero_limit_means_unlimited(shop: MemberNode) -> None:
-    shop.core.config = replace(shop.core.config, most_listings=0)
+    shop.core.config = replace(shop.core.config, max_listings=0)
     shop.run_operation(inventory_operations.add_listing, sku="P3", listing={"title": "A jug"})
     assert len(list_skus(shop)) == 3
 
@@ -77,7 +77,7 @@ async def test_peers_connect_through_host(shop: MemberNode) -> None:
 
 
 async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_path: Path) -> None:
-    shop.core.config = replace(shop.core.config, most_listings=0, most_disk_mb=1)
+    shop.core.config = replace(shop.core.config, max_listings=0, max_disk_mb=1)
     (shop.core.data_dir.path / "ballast").write_bytes(bytes(1_000_000))
     shop.run_operation(import_operations.begin_import)
     with pytest.raises(NodeError, match="used up its storage space"):
@@ -88,6 +88,6 @@ async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_pat
     assert "used up its storage space" in run.trouble
     shop.run_operation(inventory_operations.remove_listing, sku="P1")
     assert list_skus(shop) == ["P2"]
-    shop.core.config = replace(shop.core.config, most_disk_mb=100)  # Control: succeeds with a larger quota.
+    shop.core.config = replace(shop.core.config, max_disk_mb=100)  # Control: succeeds with a larger quota.
     shop.run_operation(import_operations.add_import_rows, rows=[listing_record("P3", "A jug")])
     assert shop.run_operation(import_operations.finish_import)["said"] == 1

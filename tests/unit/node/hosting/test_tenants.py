@@ -72,6 +72,6 @@ def test_disk_usage_includes_subdirectories(registry: TenantRegistry) -> None:
     tenant = make_tenant(registry)
     tenant.data_dir.create()
     before = tenant.get_disk_usage_bytes()
-    (tenant.data_dir.path / "pictures").mkdir()
-    (tenant.data_dir.path / "pictures" / "one").write_bytes(bytes(10_000))
+    (tenant.data_dir.path / "images").mkdir()
+    (tenant.data_dir.path / "images" / "one").write_bytes(bytes(10_000))
     assert tenant.get_disk_usage_bytes() - before >= 10_000

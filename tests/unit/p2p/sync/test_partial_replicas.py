@@ -75,7 +75,9 @@ async def publish(live_node: LiveNode, count: int, first: int = 0) -> None:
         listing_record(f"A-{index:05d}", f"Article {index} of {live_node.name}")
         for index in range(first, first + count)
     ]
-    rows += [stock_record(f"A-{index:05d}", said_ms=1, quantity_milli=index) for index in range(first, first + count)]
+    rows += [
+        stock_record(f"A-{index:05d}", updated_at_ms=1, quantity_milli=index) for index in range(first, first + count)
+    ]
 
     def publish_rows(tables: Transaction) -> Any:
         tables.pending_edits.add(rows)

@@ -124,8 +124,8 @@ RULES: dict[str, Any] = {
     "minimum": lambda value: is_integer(value, 1, 10**9),
     "mpn": is_short_text,
     "pack_milli": lambda value: is_integer(value, 1, 10**15),
-    "picture_urls": lambda value: is_list_of(value, 16, is_url),
-    "pictures": lambda value: is_list_of(value, 16, lambda item: type(item) is bytes and len(item) == 32),
+    "image_urls": lambda value: is_list_of(value, 16, is_url),
+    "images": lambda value: is_list_of(value, 16, lambda item: type(item) is bytes and len(item) == 32),
     "price_minor": lambda value: is_integer(value, 0, 10**15),
     "price_steps": is_price_tiers,
     "tags": lambda value: is_list_of(value, 32, is_short_text),
@@ -174,8 +174,8 @@ VALID_LISTING: dict[str, Any] = {
     "minimum": 1,
     "mpn": "GSR",
     "pack_milli": 1_000,
-    "picture_urls": ["https://example.org/é"],
-    "pictures": [b"p" * 32],
+    "image_urls": ["https://example.org/é"],
+    "images": [b"p" * 32],
     "price_minor": 100,
     "price_steps": [[2, 90], [10, 80]],
     "tags": ["new"],
@@ -256,7 +256,7 @@ def test_reference_covers_every_listing_field() -> None:
 
 
 OTHER_COLLECTION_FIELDS = {
-    "stock": ["available", "quantity_milli", "said_ms", "zz"],
+    "stock": ["available", "quantity_milli", "updated_at_ms", "zz"],
     "profile": ["address", "country", "languages", "name", "place", "zz"],
     "storefront": ["name", "text"],
     "policy": ["kind"],

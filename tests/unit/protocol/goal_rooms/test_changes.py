@@ -109,7 +109,7 @@ def test_item_fields_are_validated_per_kind(what: str) -> None:
         with pytest.raises(ProtocolError):
             changes.validate_change(make_put_change(what, set={name: [1]}))
     with raises_rejection(RejectionReason.WRONG_SHAPE):
-        changes.validate_change(make_put_change(what, set={"colour": "red"}))
+        changes.validate_change(make_put_change(what, set={"color": "red"}))
 
 
 @pytest.mark.parametrize(

@@ -234,7 +234,7 @@ def make_reconvene_call(
 ) -> SignedStatement:
     fields = {
         "parent": harness.state.block_id,
-        "said_ms": harness.now_ms if signed_at_ms is None else signed_at_ms,
+        "updated_at_ms": harness.now_ms if signed_at_ms is None else signed_at_ms,
         **overrides,
     }
     return harness.sign_statement(who, "reconvene", **fields)

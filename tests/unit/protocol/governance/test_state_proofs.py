@@ -407,7 +407,8 @@ def reconvene_members(chain: RecordingCoop, *members: MemberSigner) -> StateProo
     """Have the given members reconvene without the others and return the proof step."""
     before = chain.state
     calls = [
-        chain.sign_statement(caller, RECONVENE, parent=before.block_id, said_ms=chain.now_ms) for caller in members
+        chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
+        for caller in members
     ]
     chain.advance_clock(30)
     chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)

@@ -54,7 +54,7 @@ EXAMPLE_FIELDS: dict[str, dict[str, Any]] = {
     "skip": CONSENSUS_FIELDS,
     "final": {**CONSENSUS_FIELDS, "page": HASH},
     "return": {"slot": 0, "nonce": bytes(16)},
-    "reconvene": {"parent": HASH, "said_ms": 1},
+    "reconvene": {"parent": HASH, "updated_at_ms": 1},
 }
 
 

@@ -19,8 +19,8 @@ REQUESTED_QUANTITIES = st.lists(st.integers(1, 500), min_size=1, max_size=40)
 
 
 def make_group_buy(**changes: Any) -> GroupBuy:
-    fields: dict[str, Any] = {"title": "Oil", "owner": b"a" * 20, "sku": "oil", "currency": "EUR", "most_minor": 500}
-    return GroupBuy(**fields | {"least_packs": 1, "closes_ms": 1, "state": GroupBuyStatus.OPEN, "taken": 0} | changes)
+    fields: dict[str, Any] = {"title": "Oil", "owner": b"a" * 20, "sku": "oil", "currency": "EUR", "max_minor": 500}
+    return GroupBuy(**fields | {"min_packs": 1, "closes_ms": 1, "state": GroupBuyStatus.OPEN, "taken": 0} | changes)
 
 
 def test_group_buy_round_trips_as_record() -> None:
@@ -43,17 +43,17 @@ def test_group_buy_round_trips_as_record() -> None:
     [
         ({}, 0, 0),
         ({"spare": 9}, 0, 0),
-        ({"least_packs": 10}, 9, 0),
-        ({"least_packs": 10}, 10, 10),
-        ({"least_packs": 10}, 11, 11),
-        ({"least_packs": 10, "spare": 1}, 9, 10),
+        ({"min_packs": 10}, 9, 0),
+        ({"min_packs": 10}, 10, 10),
+        ({"min_packs": 10}, 11, 11),
+        ({"min_packs": 10, "spare": 1}, 9, 10),
         ({"pieces": 12}, 11, 0),
         ({"pieces": 12}, 12, 1),
         ({"pieces": 12}, 23, 1),
         ({"pieces": 12, "spare": 1}, 23, 2),
         ({"pieces": 12, "spare": 1}, 22, 1),
-        ({"pieces": 12, "least_packs": 3}, 35, 0),
-        ({"pieces": 12, "least_packs": 3, "spare": 5}, 31, 3),
+        ({"pieces": 12, "min_packs": 3}, 35, 0),
+        ({"pieces": 12, "min_packs": 3, "spare": 5}, 31, 3),
     ],
 )
 def test_only_whole_units_at_or_above_minimum_are_bought(
@@ -68,7 +68,7 @@ def test_only_whole_units_at_or_above_minimum_are_bought(
 @FAST_SETTINGS
 def test_missing_quantity_is_exactly_enough(requested: list[int], pieces: int, minimum: int, spare: int) -> None:
     total = sum(requested)
-    group_buy = make_group_buy(pieces=pieces, least_packs=minimum, spare=spare, taken=total)
+    group_buy = make_group_buy(pieces=pieces, min_packs=minimum, spare=spare, taken=total)
     assert group_buy.calculate_order_quantity(total + group_buy.missing_pieces) > 0
     if group_buy.missing_pieces:
         assert not group_buy.calculate_order_quantity(total + group_buy.missing_pieces - 1)

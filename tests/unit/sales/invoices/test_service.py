@@ -112,7 +112,7 @@ def test_seller_details_default_to_the_profile(order_env: OrderEnvironment) -> N
         ({"days": 400}, "between 0 and 365 days"),
         ({"prefix": "a b"}, "letters, digits"),
         ({"country": "Germany"}, "Invalid invoice settings"),
-        ({"colour": "red"}, "Unknown invoice setting 'colour'"),
+        ({"color": "red"}, "Unknown invoice setting 'color'"),
         ({"days": "soon"}, "Unknown invoice setting 'days'"),
     ],
 )
@@ -245,7 +245,7 @@ def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
 
 def test_export_outside_the_eu_is_tax_exempt(order_env: OrderEnvironment) -> None:
     update_settings(order_env, **INVOICE_SETTINGS, exports=True)
-    price_limit = {"most_minor": 950, "currency": "EUR", "way": "parcel"}
+    price_limit = {"max_minor": 950, "currency": "EUR", "way": "parcel"}
     order = order_env.buy(where={"country": "CH"}, agreed=price_limit)
     details = order_env.view_order("anna", order)
     assert (details["status"], details["untaxed"], details["sum"]["total"]["minor"]) == (

@@ -23,10 +23,10 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 @pytest.mark.parametrize(
     ("price_limit", "status"),
     [
-        ({"most_minor": 500, "currency": "EUR"}, "accepted"),
-        ({"most_minor": 499, "currency": "EUR"}, "quoted"),
-        ({"most_minor": 500, "currency": "CHF"}, "quoted"),
-        ({"most_minor": 500, "currency": "EUR", "way": "by drone"}, "quoted"),
+        ({"max_minor": 500, "currency": "EUR"}, "accepted"),
+        ({"max_minor": 499, "currency": "EUR"}, "quoted"),
+        ({"max_minor": 500, "currency": "CHF"}, "quoted"),
+        ({"max_minor": 500, "currency": "EUR", "way": "by drone"}, "quoted"),
         (None, "quoted"),
     ],
     ids=["within limit", "dearer", "different currency", "different shipping method", "no limit"],

@@ -30,7 +30,7 @@ ROUTE_POLICY = {
     "kind": "carriage",
     "name": "cargo bike",
     "currency": "EUR",
-    "most_g": 100_000,
+    "max_g": 100_000,
     "within_m": 10_000,
     "fee_minor": 200,
     "per_stop_minor": 100,

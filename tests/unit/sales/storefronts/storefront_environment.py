@@ -77,7 +77,7 @@ class StorefrontEnvironment:
     ) -> str:
         """Order products through a storefront and return the thread ID."""
         where = {"via": {"member": self.net[via].member_id, "storefront": STOREFRONT_KEY}}
-        arguments = {"person": CUSTOMER, "agreed": {"most_minor": 100_000, "currency": "EUR"}} | options
+        arguments = {"person": CUSTOMER, "agreed": {"max_minor": 100_000, "currency": "EUR"}} | options
         lines = [list(item) for item in items or (("flour", 4),)]
         result = self.post.execute(
             name,

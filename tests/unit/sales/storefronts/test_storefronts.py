@@ -95,7 +95,7 @@ def test_open_ended_license_is_granted_while_the_clock_advances(
     monkeypatch.setattr(storefront_env.net["anna"].context, "env", replace(world, now_ms=advancing_clock))
     storefront_env.grant_license()
     assert [
-        item["until_ms"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["licences"]
+        item["until_ms"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["licenses"]
     ] == [None]
 
 
@@ -105,7 +105,7 @@ def test_unnamed_license_does_not_replace_another_members_license(
     monkeypatch.setattr(CatalogReader, "get_member_name", lambda *_: "Corner")
     for name in ("bert", "cleo", "cleo"):
         storefront_env.grant_license(members=[storefront_env.get_member_id(name)])
-    assert [item["name"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["licences"]] == [
+    assert [item["name"] for item in storefront_env.net.run_operation("anna", licenses.list_licenses)["licenses"]] == [
         "Corner",
         "Corner 2",
     ]
@@ -171,7 +171,7 @@ def test_license_is_requested_and_granted(storefront_env: StorefrontEnvironment)
     storefront_env.grant_license(members=["bert"])
     assert storefront_env.net.run_operation("anna", licenses.list_licenses)["wishes"] == []
     (own_request,) = storefront_env.net.run_operation("bert", licenses.list_licenses)["own_wishes"]
-    assert [item["commission_bp"] for item in own_request["licences"]] == [1_000]
+    assert [item["commission_bp"] for item in own_request["licenses"]] == [1_000]
     storefront_env.add_item("flour")
 
 
@@ -332,7 +332,7 @@ def test_sections_keep_their_order_and_products(storefront_env: StorefrontEnviro
         (licenses.grant_license, {"members": ["bert"], "said": {}}, "your own products"),
         (licenses.revoke_license, {"name": "x"}, "not granted a license with this name"),
         (licenses.request_license, {"member": "bert"}, "your own products"),
-        (storefront_operations.set_storefront, {"name": "Corner", "colour": "green"}, "six hex digits"),
+        (storefront_operations.set_storefront, {"name": "Corner", "color": "green"}, "six hex digits"),
     ],
 )
 def test_invalid_storefront_operations_are_rejected(
@@ -350,10 +350,10 @@ def test_storefront_color_is_kept_until_cleared(storefront_env: StorefrontEnviro
         (storefront,) = storefront_env.net.run_operation("bert", storefront_operations.list_own_storefronts)[
             "storefronts"
         ]
-        return storefront.get("colour")
+        return storefront.get("color")
 
-    assert [set_color(colour="#12654a"), set_color(text="New"), set_color(colour="")] == [0x12654A, 0x12654A, None]
-    assert set_color(colour="#000000") == 0, "black must not be treated as unset"
+    assert [set_color(color="#12654a"), set_color(text="New"), set_color(color="")] == [0x12654A, 0x12654A, None]
+    assert set_color(color="#000000") == 0, "black must not be treated as unset"
 
 
 def test_long_section_name_is_truncated_and_section_size_is_limited(

@@ -53,7 +53,7 @@ def test_pgpass_is_used_only_with_private_permissions(tmp_path: Path) -> None:
         "postgresql://hub:sec%ret@one/shop",
         "postgresql://hub@one:a/shop",
         "postgresql://hub@one:99999/shop",
-        "postgresql://hub@one/shop?colour=red",
+        "postgresql://hub@one/shop?color=red",
         "postgresql://hub@one/shop?sslmode=maybe",
         "postgresql://hub@one,two/shop?port=1,2,3",
     ],

@@ -55,7 +55,7 @@ def test_deferred_order_remains_until_resumed(tables: Transaction) -> None:
 
 
 def test_price_limit_is_deleted_with_its_personal_data(tables: Transaction) -> None:
-    price_limit = PriceLimitRow(FIRST, b"basket", 500, "EUR", "", '{"name": "B"}')
+    price_limit = PriceLimitRow(FIRST, b"cart", 500, "EUR", "", '{"name": "B"}')
     tables.orders.save_price_limit(price_limit)
     assert tables.orders.get_price_limit(FIRST) == price_limit
     tables.orders.delete_price_limit(FIRST)

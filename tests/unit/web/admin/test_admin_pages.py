@@ -112,8 +112,8 @@ async def test_login_link_works_once(node: RunningNode) -> None:
     assert (
         "Log in on this browser" in parse_page(await node.get(f"/login/{link}")).text
     )  # a GET does not consume the link
-    response = await submit_login(node, token=link, to="/own/stock")
-    assert (response.status, response.headers["Location"]) == (303, "/own/stock")
+    response = await submit_login(node, token=link, to="/admin/stock")
+    assert (response.status, response.headers["Location"]) == (303, "/admin/stock")
     assert {"HttpOnly", "SameSite=Strict", "Path=/"} <= set(response.headers["Set-Cookie"].split("; "))
     assert "has expired or was already used" in parse_page(await submit_login(node, token=link), 403).text
     assert "has expired or was already used" in parse_page(await node.get(f"/login/{link}")).text
@@ -131,13 +131,13 @@ async def test_login_links_and_sessions_expire(node: RunningNode, coop: LocalCoo
     coop.clock.ahead_ms += sessions.LOGIN_LINK_TTL_MS + 1
     assert (await submit_login(node, token=link)).status == 403
     member = await log_in_admin(node)
-    assert (await member.get("/own")).status == 200
+    assert (await member.get("/admin")).status == 200
     coop.clock.ahead_ms += sessions.SESSION_IDLE_TIMEOUT_MS + 1
-    assert (await member.get("/own")).headers["Location"] == "/login?to=%2Fown"
+    assert (await member.get("/admin")).headers["Location"] == "/login?to=%2Fadmin"
     member = await log_in_admin(node)
     for _ in range(sessions.SESSION_MAX_AGE_MS // sessions.SESSION_IDLE_TIMEOUT_MS * 2 + 1):
         coop.clock.ahead_ms += sessions.SESSION_IDLE_TIMEOUT_MS // 2
-        last = await member.get("/own")
+        last = await member.get("/admin")
     assert last.status == 303  # even an active session has a maximum lifetime
 
 
@@ -155,7 +155,7 @@ async def test_session_fixation_is_prevented(node: RunningNode) -> None:
     cookie = {"Cookie": f"{session_cookie_name(node)}={planted}"}
     response = await submit_login(node, cookie, token=await new_login_token(node))
     assert session_token(response, node) not in ("", planted)
-    assert (await node.get("/own", headers=cookie)).status == 303
+    assert (await node.get("/admin", headers=cookie)).status == 303
 
 
 async def test_public_url_is_accepted_as_origin(node: RunningNode) -> None:
@@ -170,17 +170,17 @@ async def test_public_url_is_accepted_as_origin(node: RunningNode) -> None:
 
 
 async def test_admin_pages_require_login(node: RunningNode) -> None:
-    for path in ("/own", "/own/stock", "/own/health", "/own/browsers", "/own/profile", "/own/propose"):
+    for path in ("/admin", "/admin/stock", "/admin/health", "/admin/browsers", "/admin/profile", "/admin/propose"):
         response = await node.get(path)
         assert (response.status, response.headers["Cache-Control"]) == (303, "no-store")
-    for path in ("/own/stock/quantity", "/own/stock/import", "/own/passphrase", "/own/propose", "/own/leave"):
+    for path in ("/admin/stock/quantity", "/admin/stock/import", "/admin/passphrase", "/admin/propose", "/admin/leave"):
         assert (await node.request("POST", path, data={"sku": "h"})).status == 401
     assert "My shop" not in parse_page(await node.get("/")).text
 
 
 async def test_open_redirects_are_prevented(node: RunningNode) -> None:
     for to in ("https://elsewhere.example", "//elsewhere.example", "/\\elsewhere.example", "/ownership"):
-        assert (await submit_login(node, token=await new_login_token(node), to=to)).headers["Location"] == "/own"
+        assert (await submit_login(node, token=await new_login_token(node), to=to)).headers["Location"] == "/admin"
     assert (await node.get("/language/de?to=//elsewhere.example")).headers["Location"] == "/"
 
 
@@ -205,10 +205,10 @@ async def test_each_defense_stops_its_attack(
     member: AdminSession, attack: str, defended: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     defense, headers, fields = ATTACKS[attack]
-    await member.node.publish(listing_record("h", "Hammer"), stock_record("h", said_ms=1, quantity_milli=5_000))
+    await member.node.publish(listing_record("h", "Hammer"), stock_record("h", updated_at_ms=1, quantity_milli=5_000))
     if not defended:
         monkeypatch.setattr(csrf, defense, lambda *_: None)
-    response = await member.post_form("/own/stock/quantity", headers, **{"sku": "h", "quantity": "0"} | fields)
+    response = await member.post_form("/admin/stock/quantity", headers, **{"sku": "h", "quantity": "0"} | fields)
     assert (response.status in (403, 421), await stock_quantity(member.node, "h")) == (
         (True, "5") if defended else (False, "0")
     )
@@ -235,20 +235,22 @@ async def test_passphrase_guessing_is_throttled(
 
 async def test_session_and_passphrase_management(node: RunningNode, member: AdminSession) -> None:
     other = await log_in_admin(node)
-    rendered = parse_page(await member.get("/own/browsers"))
+    rendered = parse_page(await member.get("/admin/browsers"))
     assert rendered.text.count("Firefox, Linux") == 2
     (session_id,) = [field["value"] for tag, field in rendered.tags if tag == "input" and field.get("name") == "id"]
-    assert (await member.post_form("/own/browsers/end", id=session_id or "")).status == 303
-    assert (await other.get("/own")).status == 303
-    assert (await member.post_form("/own/browsers/end", id="zz")).status == 409
-    assert "12 to 200 characters" in parse_page(await member.post_form("/own/passphrase", passphrase="short"), 400).text
-    assert (await member.post_form("/own/passphrase", passphrase=PASSPHRASE)).status == 303
+    assert (await member.post_form("/admin/browsers/end", id=session_id or "")).status == 303
+    assert (await other.get("/admin")).status == 303
+    assert (await member.post_form("/admin/browsers/end", id="zz")).status == 409
+    assert (
+        "12 to 200 characters" in parse_page(await member.post_form("/admin/passphrase", passphrase="short"), 400).text
+    )
+    assert (await member.post_form("/admin/passphrase", passphrase=PASSPHRASE)).status == 303
     assert "Passphrase" in parse_page(await node.get("/login")).text
     assert session_token(await submit_login(node, passphrase=PASSPHRASE), node)
-    assert (await member.post_form("/own/passphrase", passphrase="")).status == 303
+    assert (await member.post_form("/admin/passphrase", passphrase="")).status == 303
     assert (await submit_login(node, passphrase=PASSPHRASE)).status == 403
-    assert (await member.post_form("/own/leave")).headers["Location"] == "/"
-    assert (await member.get("/own")).status == 303
+    assert (await member.post_form("/admin/leave")).headers["Location"] == "/"
+    assert (await member.get("/admin")).status == 303
 
 
 async def test_product_is_created_edited_and_removed(node: RunningNode, member: AdminSession) -> None:
@@ -263,8 +265,8 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
         "tax_included": "1",
         "attributes": "Flour: rye\nSalt: 1.8 %",
     }
-    assert "No products yet" in parse_page(await member.get("/own/stock")).text
-    assert (await member.post_form("/own/stock/article", is_new="1", **product)).status == 303
+    assert "No products yet" in parse_page(await member.get("/admin/stock")).text
+    assert (await member.post_form("/admin/stock/article", is_new="1", **product)).status == 303
     stored = (await node.perform(inventory_operations.show_listing, sku="rye-bread"))["listing"]
     assert stored == {
         "title": "Rye bread",
@@ -276,35 +278,35 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
         "tax_included": True,
         "attributes": {"Flour": "rye", "Salt": "1.8 %"},
     }
-    form = parse_page(await member.get("/own/stock/article?sku=rye-bread"))
+    form = parse_page(await member.get("/admin/stock/article?sku=rye-bread"))
     assert {"Rye bread", "4.20", "12", "Food > Bread", "7"} <= set(form.attribute_values("input", "value"))
-    again = await member.post_form("/own/stock/article", is_new="1", sku="rye-bread", **product)
+    again = await member.post_form("/admin/stock/article", is_new="1", sku="rye-bread", **product)
     assert "You already have a product with this SKU." in parse_page(again, 400).text
     invalid = parse_page(
-        await member.post_form("/own/stock/article", sku="rye-bread", **product | {"price": "dear"}), 400
+        await member.post_form("/admin/stock/article", sku="rye-bread", **product | {"price": "dear"}), 400
     )
     assert "dear" in invalid.attribute_values("input", "value")  # the input is preserved
 
     quick = await member.post_form(
-        "/own/stock/quantity", {"Accept": "application/json"}, sku="rye-bread", quantity="2,5"
+        "/admin/stock/quantity", {"Accept": "application/json"}, sku="rye-bread", quantity="2,5"
     )
     assert quick.json() == {"done": True}
     assert await stock_quantity(node, "rye") == "2.5"
-    assert (await member.post_form("/own/stock/quantity", sku="rye-bread", quantity="many")).status == 400
-    assert "Rye bread" in parse_page(await member.get("/own/stock?q=RYE")).text
-    assert "No matching products." in parse_page(await member.get("/own/stock?q=wheat")).text
-    assert (await member.post_form("/own/stock/remove", sku="rye-bread")).status == 303
-    assert "No products yet" in parse_page(await member.get("/own/stock")).text
+    assert (await member.post_form("/admin/stock/quantity", sku="rye-bread", quantity="many")).status == 400
+    assert "Rye bread" in parse_page(await member.get("/admin/stock?q=RYE")).text
+    assert "No matching products." in parse_page(await member.get("/admin/stock?q=wheat")).text
+    assert (await member.post_form("/admin/stock/remove", sku="rye-bread")).status == 303
+    assert "No products yet" in parse_page(await member.get("/admin/stock")).text
 
 
 async def test_fields_missing_from_the_form_are_preserved(node: RunningNode, member: AdminSession) -> None:
     await node.publish(
-        listing_record("h", "Hammer", mpn="H-1", picture_urls=["https://shop.example/h.jpg"], weight_g=500)
+        listing_record("h", "Hammer", mpn="H-1", image_urls=["https://shop.example/h.jpg"], weight_g=500)
     )
-    assert (await member.post_form("/own/stock/article", sku="h", title="Claw hammer")).status == 303
+    assert (await member.post_form("/admin/stock/article", sku="h", title="Claw hammer")).status == 303
     stored = (await node.perform(inventory_operations.show_listing, sku="h"))["listing"]
     assert stored["title"] == "Claw hammer"
-    assert (stored["mpn"], stored["weight_g"], len(stored["picture_urls"])) == ("H-1", 500, 1)
+    assert (stored["mpn"], stored["weight_g"], len(stored["image_urls"])) == ("H-1", 500, 1)
 
 
 @pytest.mark.parametrize(
@@ -320,49 +322,49 @@ async def test_editing_the_title_preserves_tax_fields(
     node: RunningNode, member: AdminSession, tax_fields: dict[str, Any], expected: dict[str, Any]
 ) -> None:
     await node.publish(listing_record("h", "Hammer", price_minor=100, currency="EUR", **tax_fields))
-    form = parse_page(await member.get("/own/stock/article?sku=h"))
+    form = parse_page(await member.get("/admin/stock/article?sku=h"))
     (ticked,) = (
         "checked" in field for tag, field in form.tags if tag == "input" and field.get("name") == "tax_included"
     )
     checkbox = {"tax_included": "1"} if ticked else {}
     filled = {"sku": "h", "title": "Claw hammer", "price": "1", "currency": "EUR", **checkbox}
     filled |= {"tax": "19"} if "tax_bp" in tax_fields else {}
-    assert (await member.post_form("/own/stock/article", **filled)).status == 303
+    assert (await member.post_form("/admin/stock/article", **filled)).status == 303
     stored = (await node.perform(inventory_operations.show_listing, sku="h"))["listing"]
     assert {name: value for name, value in stored.items() if name.startswith("tax")} == expected
 
 
 async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, member: AdminSession) -> None:
     shipping_method = {"name": "Cargo bike", "fee": "4.50", "free_from": "40", "within_km": "7,5", "days_most": "2"}
-    invalid = parse_page(await member.post_form("/own/delivery", **shipping_method | {"fee": ""}), 400)
+    invalid = parse_page(await member.post_form("/admin/delivery", **shipping_method | {"fee": ""}), 400)
     assert "Enter the shipping rate" in invalid.text
     assert "Cargo bike" in invalid.attribute_values("input", "value")
     assert (
         "in kilometers"
-        in parse_page(await member.post_form("/own/delivery", **shipping_method | {"within_km": "0"}), 400).text
+        in parse_page(await member.post_form("/admin/delivery", **shipping_method | {"within_km": "0"}), 400).text
     )
     assert (
         "as a whole number"
-        in parse_page(await member.post_form("/own/delivery", **shipping_method | {"days_most": "soon"}), 400).text
+        in parse_page(await member.post_form("/admin/delivery", **shipping_method | {"days_most": "soon"}), 400).text
     )
-    assert (await member.post_form("/own/delivery", **shipping_method)).status == 303
+    assert (await member.post_form("/admin/delivery", **shipping_method)).status == 303
     assert {"4.50", "40.00", "7.5"} <= set(
-        parse_page(await member.get("/own/delivery?name=Cargo+bike")).attribute_values("input", "value")
+        parse_page(await member.get("/admin/delivery?name=Cargo+bike")).attribute_values("input", "value")
     )
 
     hours = {"name": "Anna's Tools", "opening_hours": "Mon-Fri 8-18, Sa 8-12"}
-    assert (await member.post_form("/own/profile", **hours)).status == 303
+    assert (await member.post_form("/admin/profile", **hours)).status == 303
     assert (
         "in this form: Mo-Fr"
-        in parse_page(await member.post_form("/own/profile", **hours | {"opening_hours": "ask"}), 400).text
+        in parse_page(await member.post_form("/admin/profile", **hours | {"opening_hours": "ask"}), 400).text
     )
     rendered = parse_page(await node.get(f"/members/{node.node.context.member_id.hex()}")).text
     assert "Mo-Fr 08:00-18:00 Sa 08:00-12:00" in rendered
     assert "€4.50, free on orders of €40.00 or more" in rendered
     assert "within 7.5 km, 2 days" in rendered
 
-    assert (await member.post_form("/own/delivery/remove", name="Cargo bike")).status == 303
-    assert "You currently offer pickup only" in parse_page(await member.get("/own/delivery")).text
+    assert (await member.post_form("/admin/delivery/remove", name="Cargo bike")).status == 303
+    assert "You currently offer pickup only" in parse_page(await member.get("/admin/delivery")).text
 
 
 async def test_unmatched_list_item_can_become_a_request(node: RunningNode, member: AdminSession) -> None:
@@ -372,7 +374,7 @@ async def test_unmatched_list_item_can_become_a_request(node: RunningNode, membe
     assert "Request 3 blue wombats" not in parse_page(await node.request("POST", "/list", data=fields)).text, (
         "guests cannot post requests"
     )
-    assert (await member.post_form("/own/wanted", what="3 blue wombats")).headers["Location"] == "/wanted?done=told"
+    assert (await member.post_form("/admin/wanted", what="3 blue wombats")).headers["Location"] == "/wanted?done=told"
     rendered = parse_page(await node.get("/wanted")).text
     assert "3 pieces blue wombats" in rendered
     assert "Remove" not in rendered
@@ -382,7 +384,7 @@ async def test_unmatched_list_item_can_become_a_request(node: RunningNode, membe
         for tag, field in member_page.tags
         if tag == "input" and field.get("type") == "hidden" and field["name"] == "what"
     )
-    assert (await member.post_form("/own/wanted/remove", what=key)).status == 303
+    assert (await member.post_form("/admin/wanted/remove", what=key)).status == 303
     assert "No open requests" in parse_page(await node.get("/wanted")).text
 
 
@@ -422,13 +424,13 @@ async def test_member_saves_lists_and_selections(node_with_supplier: RunningNode
         "but not to other users"
     )
 
-    assert (await member.post_form("/own/lists", list=encoded_list, name="Saturday")).status == 303
-    shown_lists = parse_page(await member.get("/own/lists"))
+    assert (await member.post_form("/admin/lists", list=encoded_list, name="Saturday")).status == 303
+    shown_lists = parse_page(await member.get("/admin/lists"))
     assert "Saturday" in shown_lists.text
     assert encoded_list in shown_lists.attribute_values("input", "value")
-    assert (await node.get("/own/lists")).status == 303
-    assert (await member.post_form("/own/lists/remove", name="Saturday")).status == 303
-    assert "No saved lists yet" in parse_page(await member.get("/own/lists")).text
+    assert (await node.get("/admin/lists")).status == 303
+    assert (await member.post_form("/admin/lists/remove", name="Saturday")).status == 303
+    assert "No saved lists yet" in parse_page(await member.get("/admin/lists")).text
 
 
 def upload_form(member: AdminSession, content: bytes, **fields: str) -> aiohttp.FormData:
@@ -444,7 +446,7 @@ async def test_import_reports_results(node: RunningNode, member: AdminSession, m
     bad = rows + b"x,,1\n"
 
     async def send(form: aiohttp.FormData) -> HttpResponse:
-        return await node.request("POST", "/own/stock/import", data=form, headers=headers)
+        return await node.request("POST", "/admin/stock/import", data=form, headers=headers)
 
     report = parse_page(await send(upload_form(member, bad))).text
     assert "1 invalid row. No changes were made" in report
@@ -458,7 +460,9 @@ async def test_import_reports_results(node: RunningNode, member: AdminSession, m
     )
     assert "is a PDF document" in parse_page(await send(upload_form(member, b"%PDF-1.7")), 400).text
     assert (await send(upload_form(AdminSession(node, member.token, "0" * 64), rows))).status == 403
-    assert (await node.request("POST", "/own/stock/import", data={"form": member.form}, headers=headers)).status == 400
+    assert (
+        await node.request("POST", "/admin/stock/import", data={"form": member.form}, headers=headers)
+    ).status == 400
     monkeypatch.setattr(inventory_import, "_UPLOAD_TIMEOUT_S", 0)
     monkeypatch.setattr(inventory_import, "_receive_upload", lambda *_: asyncio.Event().wait())
     assert "Please upload the file again" in parse_page(await send(upload_form(member, b"x")), 400).text, (
@@ -469,7 +473,7 @@ async def test_import_reports_results(node: RunningNode, member: AdminSession, m
 async def test_import_asks_for_column_mapping_and_previews(node: RunningNode, member: AdminSession) -> None:
     async def send(path: str, data: Any) -> HttpResponse:
         headers = {"Cookie": member.cookie, "Origin": node.url}
-        return await node.request("POST", f"/own/stock/import{path}", data=data, headers=headers)
+        return await node.request("POST", f"/admin/stock/import{path}", data=data, headers=headers)
 
     mapping_response = await send("", upload_form(member, b"Nr;Warenbezeichnung;Bem\n1;Brot;frisch\n2;Salz;grob\n"))
     assert "Map columns to fields" in parse_page(mapping_response).text
@@ -497,23 +501,24 @@ async def test_known_formats_need_no_column_mapping(node: RunningNode, member: A
     for name, product_count in (("woocommerce-german.csv", 2), ("bmecat-2005.xml", 1)):
         content = (Path(__file__).parents[4] / "examples" / "formats" / name).read_bytes()
         form = upload_form(member, content, look="1")
-        rendered = parse_page(await node.request("POST", "/own/stock/import", data=form, headers=headers)).text
+        rendered = parse_page(await node.request("POST", "/admin/stock/import", data=form, headers=headers)).text
         assert f"{product_count} new product" in rendered
         assert "Map columns to fields" not in rendered
 
 
 async def test_inventory_export(node: RunningNode, member: AdminSession) -> None:
-    assert "Export products" not in parse_page(await member.get("/own/stock")).text
+    assert "Export products" not in parse_page(await member.get("/admin/stock")).text
     await node.publish(
-        listing_record("h", "Hammer", price_minor=500, currency="EUR"), stock_record("h", said_ms=1, available=True)
+        listing_record("h", "Hammer", price_minor=500, currency="EUR"),
+        stock_record("h", updated_at_ms=1, available=True),
     )
-    assert "Export products" in parse_page(await member.get("/own/stock")).text
-    response = await member.get("/own/stock/export?format=google")
+    assert "Export products" in parse_page(await member.get("/admin/stock")).text
+    response = await member.get("/admin/stock/export?format=google")
     assert response.headers["Content-Disposition"] == 'attachment; filename="stock.xml"'
     assert "/listing/" in response.text
-    assert "h,Hammer,5.00,EUR" in (await member.get("/own/stock/export")).text
-    assert (await member.get("/own/stock/export?format=pdf")).status == 400
-    assert (await node.get("/own/stock/export")).status == 303
+    assert "h,Hammer,5.00,EUR" in (await member.get("/admin/stock/export")).text
+    assert (await member.get("/admin/stock/export?format=pdf")).status == 400
+    assert (await node.get("/admin/stock/export")).status == 303
 
 
 PROPOSAL_FORMS = {
@@ -532,13 +537,13 @@ PROPOSAL_FORMS = {
 @pytest.mark.parametrize("kind", PROPOSAL_FORMS)
 async def test_every_proposal_kind_has_a_form(node: RunningNode, member: AdminSession, kind: str) -> None:
     fields, expected = PROPOSAL_FORMS[kind]
-    form = parse_page(await member.get(f"/own/propose?kind={kind}"))
+    form = parse_page(await member.get(f"/admin/propose?kind={kind}"))
     assert set(fields) <= {
         name for tag in ("input", "select", "textarea") for name in form.attribute_values(tag, "name")
     }
     me = node.node.context.member_id.hex()
     sent = {name: text.replace("{me}", me) for name, text in fields.items()}
-    response = await member.post_form("/own/propose", kind=kind, title="What now?", review="1y", **sent)
+    response = await member.post_form("/admin/propose", kind=kind, title="What now?", review="1y", **sent)
     assert response.status == 303, parse_page(response, 400).text
     rendered = parse_page(await member.get(response.headers["Location"])).text
     assert "What now?" in rendered
@@ -548,36 +553,38 @@ async def test_every_proposal_kind_has_a_form(node: RunningNode, member: AdminSe
 
 async def test_invalid_proposal_shows_error_and_keeps_input(node: RunningNode, member: AdminSession) -> None:
     spend = {"kind": "spend", "title": "A van", "amount": "much", "currency": "EUR", "to": "Garage"}
-    response = parse_page(await member.post_form("/own/propose", **spend), 400)
+    response = parse_page(await member.post_form("/admin/propose", **spend), 400)
     assert "Enter the amount as a number" in response.text
     assert {"A van", "much", "Garage"} <= set(response.attribute_values("input", "value"))
     rule = {"kind": "rule", "title": "Quick", "decision": "ordinary"}
-    assert "at least one value" in parse_page(await member.post_form("/own/propose", **rule), 400).text
-    assert "not a valid duration" in parse_page(await member.post_form("/own/propose", **rule, notice="soon"), 400).text
-    offered = parse_page(await member.get("/own/propose?kind=appeal")).text
+    assert "at least one value" in parse_page(await member.post_form("/admin/propose", **rule), 400).text
+    assert (
+        "not a valid duration" in parse_page(await member.post_form("/admin/propose", **rule, notice="soon"), 400).text
+    )
+    offered = parse_page(await member.get("/admin/propose?kind=appeal")).text
     assert "Why I should stay" not in offered, "this member is not being expelled"
     assert "Admit a member" not in offered, "there are no applications"
 
 
 async def test_member_votes_and_comments(node: RunningNode, member: AdminSession) -> None:
-    proposed = await member.post_form("/own/propose", title="A van?", text="For all.", kind="yes_no")
+    proposed = await member.post_form("/admin/propose", title="A van?", text="For all.", kind="yes_no")
     path = proposed.headers["Location"].partition("?")[0]
     await wait_until_poll_opens(node, path)
     rendered = parse_page(await member.get(path))
     assert "You have not voted yet." in rendered.text
     assert "coopnode vote cast" not in rendered.text
     assert "coopnode vote cast" in parse_page(await node.get(path)).text  # for a guest
-    admin_path = f"/own{path}"
+    admin_path = f"/admin{path}"
     assert (await member.post_form(f"{admin_path}/ballot", choice="yes", why="We need one")).status == 303
-    assert (await member.post_form(f"{admin_path}/comment", text="Which colour?")).status == 303
+    assert (await member.post_form(f"{admin_path}/comment", text="Which color?")).status == 303
     after = parse_page(await member.get(f"{path}?done=voted")).text
     assert "Your ballot has been submitted." in after
     assert "Your ballot is recorded but not yet counted" in after
     assert "We need one" in after
-    assert "Which colour?" in after
-    assert "needs your vote" not in parse_page(await member.get("/own")).text
-    assert "Nobody" not in parse_page(await member.get("/own/propose")).text
-    assert (await member.post_form("/own/propose", title="", kind="yes_no")).status == 400
+    assert "Which color?" in after
+    assert "needs your vote" not in parse_page(await member.get("/admin")).text
+    assert "Nobody" not in parse_page(await member.get("/admin/propose")).text
+    assert (await member.post_form("/admin/propose", title="", kind="yes_no")).status == 400
 
 
 BALLOTS = {
@@ -599,22 +606,22 @@ async def test_every_ballot_type_has_a_form(node: RunningNode, member: AdminSess
     )
     path = f"/votes/{poll['id']}"
     await wait_until_poll_opens(node, path)
-    assert (await member.post_form(f"/own{path}/ballot", **fields)).status == 303
+    assert (await member.post_form(f"/admin{path}/ballot", **fields)).status == 303
     assert (await node.perform(governance_operations.show_proposal, proposal=poll["id"]))["mine"]["choice"] == expected
     assert "Change vote" in parse_page(await member.get(path)).text
 
 
 async def test_dashboard_health_and_profile_pages(node: RunningNode, member: AdminSession) -> None:
-    assert "Anna's Tools" in parse_page(await member.get("/own")).text
-    assert "You are the only member" in parse_page(await member.get("/own/health")).text
+    assert "Anna's Tools" in parse_page(await member.get("/admin")).text
+    assert "You are the only member" in parse_page(await member.get("/admin/health")).text
     fields = {"name": "Anna's Tools", "text": "Since 1950.", "place": "47.05, 8.3059", "languages": "de, fr"}
-    saved = await member.post_form("/own/profile", **fields)
+    saved = await member.post_form("/admin/profile", **fields)
     assert saved.status == 303
     assert "Since 1950." in parse_page(await member.get(saved.headers["Location"])).text
-    assert "47.05000, 8.30590" in parse_page(await member.get("/own/profile")).attribute_values("input", "value")
+    assert "47.05000, 8.30590" in parse_page(await member.get("/admin/profile")).attribute_values("input", "value")
     assert (
         "Enter the location as coordinates"
-        in parse_page(await member.post_form("/own/profile", **fields | {"place": "x"}), 400).text
+        in parse_page(await member.post_form("/admin/profile", **fields | {"place": "x"}), 400).text
     )
 
 
@@ -627,7 +634,8 @@ async def wait_until_poll_opens(node: RunningNode, path: str) -> None:
 
 async def test_product_image_upload_and_removal(node: RunningNode, member: AdminSession) -> None:
     await node.publish(
-        listing_record("h", "Hammer", price_minor=500, currency="EUR"), stock_record("h", said_ms=1, available=True)
+        listing_record("h", "Hammer", price_minor=500, currency="EUR"),
+        stock_record("h", updated_at_ms=1, available=True),
     )
     png = BytesIO()
     Image.new("RGB", (300, 200), "teal").save(png, "PNG")
@@ -636,7 +644,7 @@ async def test_product_image_upload_and_removal(node: RunningNode, member: Admin
     async def send(data: bytes, token: str = member.form) -> HttpResponse:
         form = aiohttp.FormData({"form": token, "sku": "h"})
         form.add_field("file", data, filename="hammer.png")
-        return await node.request("POST", "/own/stock/picture", data=form(), headers=headers)
+        return await node.request("POST", "/admin/stock/image", data=form(), headers=headers)
 
     assert (await send(png.getvalue(), "0" * 64)).status == 403
     assert "This image cannot be read" in parse_page(await send(b"hammer"), 400).text
@@ -645,15 +653,15 @@ async def test_product_image_upload_and_removal(node: RunningNode, member: Admin
     (address,) = {
         src
         for src in parse_page(await node.get("/?q=hammer")).attribute_values("img", "src")
-        if src.startswith("/picture/")
+        if src.startswith("/image/")
     }
     async with node.client.get(node.url + address) as response:
         assert (response.status, response.content_type) == (200, "image/webp")
         assert "immutable" in response.headers["Cache-Control"]
     price_minor = (await node.json(f"/api/v1/listings/{node.node.context.member_id.hex()}/h"))["price"]["minor"]
     assert price_minor == 500, "the other fields are unchanged"
-    assert (await member.post_form("/own/stock/picture/remove", sku="h")).status == 303
-    assert "/picture/" not in (await node.get("/?q=hammer")).text
+    assert (await member.post_form("/admin/stock/image/remove", sku="h")).status == 303
+    assert "/image/" not in (await node.get("/?q=hammer")).text
 
 
 async def test_member_creates_a_storefront(node: RunningNode, member: AdminSession) -> None:
@@ -661,7 +669,7 @@ async def test_member_creates_a_storefront(node: RunningNode, member: AdminSessi
         listing_record("h", "Hammer", price_minor=500, currency="EUR", category=["Tools"]),
         listing_record("s", "Soap", price_minor=300, currency="EUR", category=["Household"]),
     )
-    opened = await member.post_form("/own/storefront", front_name="Anna's Corner", front_text="Since 1950.")
+    opened = await member.post_form("/admin/storefront", front_name="Anna's Corner", front_text="Since 1950.")
     path = opened.headers["Location"]
     assert path == "/shop/anna-s-corner"
     await node.wait_for_index()
@@ -671,6 +679,6 @@ async def test_member_creates_a_storefront(node: RunningNode, member: AdminSessi
     assert "/votes" not in page.attribute_values("a", "href"), "a storefront has no co-op navigation"
     assert "Soap" not in parse_page(await node.get(f"{path}?category=Tools")).text
     assert "1 result for “soap”" in parse_page(await node.get(f"{path}?q=soap")).text
-    assert "letters or digits" in parse_page(await member.post_form("/own/storefront", front_name="!"), 400).text
-    assert (await member.post_form("/own/storefront/remove", front_key="anna-s-corner")).status == 303
+    assert "letters or digits" in parse_page(await member.post_form("/admin/storefront", front_name="!"), 400).text
+    assert (await member.post_form("/admin/storefront/remove", front_key="anna-s-corner")).status == 303
     assert "Shop not found" in parse_page(await node.get(path), 404).text

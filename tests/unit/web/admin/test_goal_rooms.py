@@ -22,7 +22,7 @@ from tests.unit.web.guest_browser import GuestBrowser, member_ids
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
-ROOMS = "/own/rooms"
+ROOMS = "/admin/rooms"
 
 
 @pytest.fixture
@@ -112,9 +112,9 @@ async def test_dashboard_shows_unread_messages_until_viewed(
     room_coop: RoomEnvironment, room: str, bakery: AdminSession
 ) -> None:
     room_coop.perform("solar", room, "say", {"text": "Hello"})
-    assert "new messages" in parse_page(await bakery.get("/own")).text
+    assert "new messages" in parse_page(await bakery.get("/admin")).text
     await bakery.get(f"{ROOMS}/{room}")
-    assert "new messages" not in parse_page(await bakery.get("/own")).text
+    assert "new messages" not in parse_page(await bakery.get("/admin")).text
 
 
 async def test_goal_change_shows_only_the_differences(
@@ -418,7 +418,7 @@ async def test_room_export_and_calendar_feed(room: str, bakery: AdminSession) ->
     assert "attachment" in response.headers["Content-Disposition"]
     assert "Mount them" in response.text
     assert "SUMMARY:Mount them" in (await bakery.get(f"{ROOMS}/{room}/plan.ics")).text
-    await bakery.post_form("/own/dates")
+    await bakery.post_form("/admin/dates")
     path = re.search(r"/dates/[\w-]{28}\.ics", parse_page(await bakery.get(ROOMS)).text)
     assert path
     assert "SUMMARY:Mount them" in (await GuestBrowser(bakery.node).get(path[0])).text

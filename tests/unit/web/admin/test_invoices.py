@@ -73,7 +73,7 @@ async def latest_document_number(node: RunningNode, order: str, kind: str) -> st
 
 
 async def save_invoice_settings(member: AdminSession, **fields: str) -> Any:
-    return await member.post_form("/own/papers", **({"name": "Mill GmbH", "days": "14", "iban": IBAN} | fields))
+    return await member.post_form("/admin/papers", **({"name": "Mill GmbH", "days": "14", "iban": IBAN} | fields))
 
 
 async def test_invoice_is_available_as_page_and_ubl(member: AdminSession) -> None:
@@ -81,11 +81,11 @@ async def test_invoice_is_available_as_page_and_ubl(member: AdminSession) -> Non
     order = await create_order(member.node)
     await apply_order_action(member.node, order, "bill")
     number = await latest_document_number(member.node, order, "invoice")
-    page = parse_page(await member.get(f"/own/orders/{order}/invoice/{number}"))
+    page = parse_page(await member.get(f"/admin/orders/{order}/invoice/{number}"))
     for expected in ("Mill GmbH", "Clara <b>Muster</b>", IBAN, "€132.83", "regular price €2.50", "Payment due by"):
         assert expected in page.text
     assert ("svg", {"viewbox": "0 0 135 135", "class": "segno"}) in page.tags
-    file = await member.get(f"/own/orders/{order}/invoice/{number}?format=ubl")
+    file = await member.get(f"/admin/orders/{order}/invoice/{number}?format=ubl")
     assert file.headers["Content-Disposition"] == f'attachment; filename="invoice-{number}.xml"'
     assert en16931_rules.find_violations(file.text) == []
 
@@ -96,10 +96,10 @@ async def test_reverse_charge_invoice_states_the_exemption(
     await save_invoice_settings(member, country="de", vat_id="DE136695976", abroad="goods")
     monkeypatch.setitem(CUSTOMER, "vat_id", "ATU 12345678")
     order = await create_order(member.node)
-    assert "check that VAT ID ATU12345678 belongs to it" in parse_page(await member.get(f"/own/orders/{order}")).text
+    assert "check that VAT ID ATU12345678 belongs to it" in parse_page(await member.get(f"/admin/orders/{order}")).text
     await apply_order_action(member.node, order, "accept")
     await apply_order_action(member.node, order, "bill")
-    document_path = f"/own/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
+    document_path = f"/admin/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
     text = parse_page(await member.get(document_path)).text
     for expected in ("VAT-exempt intra-Community supply", "Your VAT ID: ATU12345678", "€112.93"):
         assert expected in text
@@ -111,13 +111,14 @@ async def test_order_on_statement_has_no_payment_details(member: AdminSession, m
     monkeypatch.setattr(OrderState, "is_centrally_billed", True)
     order = await create_order(member.node)
     assert (
-        "on the co-op statement for the month of delivery" in parse_page(await member.get(f"/own/orders/{order}")).text
+        "on the co-op statement for the month of delivery"
+        in parse_page(await member.get(f"/admin/orders/{order}")).text
     )
     await apply_order_action(member.node, order, "parcel")
     await apply_order_action(member.node, order, "complete")
-    assert "This order is on the co-op statement for 20" in parse_page(await member.get(f"/own/orders/{order}")).text
+    assert "This order is on the co-op statement for 20" in parse_page(await member.get(f"/admin/orders/{order}")).text
     await apply_order_action(member.node, order, "bill")
-    document_path = f"/own/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
+    document_path = f"/admin/orders/{order}/invoice/{await latest_document_number(member.node, order, 'invoice')}"
     text = parse_page(await member.get(document_path)).text
     assert ("No separate payment is needed" in text, IBAN in text, "Payment due" in text) == (True, False, False)
     assert en16931_rules.find_violations((await member.get(f"{document_path}?format=ubl")).text) == []
@@ -127,7 +128,7 @@ async def test_invoice_can_be_voided(member: AdminSession) -> None:
     order = await create_order(member.node)
     await apply_order_action(member.node, order, "bill")
     number = await latest_document_number(member.node, order, "invoice")
-    document_path = f"/own/orders/{order}/invoice/{number}"
+    document_path = f"/admin/orders/{order}/invoice/{number}"
     assert ("button", {"class": "danger"}) in parse_page(await member.get(document_path)).tags
     assert ("button", {"class": "danger"}) not in parse_page(await member.get(f"{document_path}?side=buyer"), 404).tags
     assert (await member.post_form(f"{document_path}/retract")).status == 303
@@ -147,10 +148,10 @@ async def test_each_document_type_has_a_page(member: AdminSession) -> None:
         (f"invoice/{invoice}", "Scan with your banking app"),
         (f"credit/{credit}", f"Invoice {invoice}"),
     ):
-        page = parse_page(await member.get(f"/own/orders/{order}/{path}"))
+        page = parse_page(await member.get(f"/admin/orders/{order}/{path}"))
         assert expected in page.text
-        assert ("a", {"href": f"/own/orders/{order}"}) in page.tags
-    assert "€" not in parse_page(await member.get(f"/own/orders/{order}/parcel/1")).text  # the shipment may be a gift
+        assert ("a", {"href": f"/admin/orders/{order}"}) in page.tags
+    assert "€" not in parse_page(await member.get(f"/admin/orders/{order}/parcel/1")).text  # the shipment may be a gift
 
 
 async def test_invoice_number_may_contain_a_slash(member: AdminSession) -> None:
@@ -158,7 +159,7 @@ async def test_invoice_number_may_contain_a_slash(member: AdminSession) -> None:
     await apply_order_action(member.node, order, "bill", number="RE/7 ä")
     (document_path,) = [
         attributes["href"]
-        for _, attributes in parse_page(await member.get(f"/own/orders/{order}")).tags
+        for _, attributes in parse_page(await member.get(f"/admin/orders/{order}")).tags
         if "RE%2F" in str(attributes)
     ]
     assert "Invoice RE/7 ä" in parse_page(await member.get(str(document_path))).text
@@ -166,9 +167,9 @@ async def test_invoice_number_may_contain_a_slash(member: AdminSession) -> None:
 
 async def test_admin_documents_require_login(member: AdminSession) -> None:
     order = await create_order(member.node)
-    response = await member.node.get(f"/own/orders/{order}/confirmation")
+    response = await member.node.get(f"/admin/orders/{order}/confirmation")
     assert (response.status, response.headers["Location"].startswith("/login")) == (303, True)
-    assert (await member.get(f"/own/orders/{order}/invoice/7")).status == 404
+    assert (await member.get(f"/admin/orders/{order}/invoice/7")).status == 404
 
 
 async def test_guest_accesses_documents_with_order_token(member: AdminSession) -> None:
@@ -200,7 +201,7 @@ async def test_invalid_invoice_settings_show_errors(member: AdminSession) -> Non
 async def test_settings_page_lists_missing_fields(member: AdminSession) -> None:
     assert (
         "Most countries also require: Address, City, Country, Tax number"
-        in parse_page(await member.get("/own/papers")).text
+        in parse_page(await member.get("/admin/papers")).text
     )
     await save_invoice_settings(member, address="Mill 1", city="Berlin", country="DE", tax_number="12/34")
-    assert "Most countries" not in parse_page(await member.get("/own/papers")).text
+    assert "Most countries" not in parse_page(await member.get("/admin/papers")).text

@@ -23,7 +23,7 @@ from tests.unit.web.api.test_governance import serve_member
 from tests.unit.web.harness import RunningNode
 from tests.unit.web.shop.test_catalog import parse_page
 
-ORDERS = "/own/orders"
+ORDERS = "/admin/orders"
 
 
 @pytest.fixture
@@ -67,7 +67,7 @@ async def test_orders_needing_attention_are_highlighted(anna: AdminSession, orde
     assert "Accept order →" in page.text
     assert "Ship order →" in page.text
     assert "My shop 2 orders need attention" in page.text
-    assert "2 orders need attention" in parse_page(await anna.get("/own")).text
+    assert "2 orders need attention" in parse_page(await anna.get("/admin")).text
     assert "need attention" not in parse_page(await anna.node.get("/")).text, "hidden from guests"
     results = parse_page(await anna.get(f"{ORDERS}?q=muster&show=waiting"))
     assert [href for href in results.attribute_values("a", "href") if orders[0] in href]

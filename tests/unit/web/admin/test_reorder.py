@@ -23,13 +23,16 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
     local_coop.create("Anna's Tools", "Ben's Paper", "Cleo's Pens")
     marker = {"gtin": GTIN, "category": ["Office", "Pens"], "brand": "Stabilo", "price_minor": 200, "currency": "EUR"}
     local_coop.shops[1].publish_records(
-        [listing_record("M1", title="Marker yellow", **marker), stock_record("M1", said_ms=1, quantity_milli=40_000)]
+        [
+            listing_record("M1", title="Marker yellow", **marker),
+            stock_record("M1", updated_at_ms=1, quantity_milli=40_000),
+        ]
     )
-    with_image = {**marker, "picture_urls": ["https://pens.example/marker.jpg"], "price_minor": 150}
+    with_image = {**marker, "image_urls": ["https://pens.example/marker.jpg"], "price_minor": 150}
     local_coop.shops[2].publish_records(
         [
             listing_record("P-7", title="Marker yellow", **with_image),
-            stock_record("P-7", said_ms=1, quantity_milli=40_000),
+            stock_record("P-7", updated_at_ms=1, quantity_milli=40_000),
         ]
     )
     local_coop.sync()
@@ -45,17 +48,17 @@ async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
 
 
 async def test_barcode_prefills_from_other_listings(member: AdminSession) -> None:
-    page = parse_page(await member.get(f"/own/stock/article?gtin={GTIN}"))
+    page = parse_page(await member.get(f"/admin/stock/article?gtin={GTIN}"))
     assert (
         "Ben's Paper and 1 more also sell this product" in page.text
         or "Cleo's Pens and 1 more also sell this product" in page.text
     )
     for expected in ("Marker yellow", "Stabilo", "Office &gt; Pens", "https://pens.example/marker.jpg"):
-        assert f'value="{expected}"' in (await member.get(f"/own/stock/article?gtin={GTIN}")).text
+        assert f'value="{expected}"' in (await member.get(f"/admin/stock/article?gtin={GTIN}")).text
     fields = {"is_new": "1", "title": "Marker, yellow", "gtin": GTIN, "sku": "PEN", "price": "1.80", "quantity": "3"}
-    response = await member.post_form("/own/stock/article", picture="https://pens.example/marker.jpg", **fields)
+    response = await member.post_form("/admin/stock/article", image="https://pens.example/marker.jpg", **fields)
     assert response.status == 303
-    assert (await member.node.perform(inventory_operations.show_listing, sku="PEN"))["listing"]["picture_urls"] == [
+    assert (await member.node.perform(inventory_operations.show_listing, sku="PEN"))["listing"]["image_urls"] == [
         "https://pens.example/marker.jpg"
     ]
 
@@ -63,27 +66,27 @@ async def test_barcode_prefills_from_other_listings(member: AdminSession) -> Non
 async def test_unknown_or_invalid_barcode_is_reported(member: AdminSession) -> None:
     assert (
         "No other member sells this product yet"
-        in parse_page(await member.get("/own/stock/article?gtin=96385074")).text
+        in parse_page(await member.get("/admin/stock/article?gtin=96385074")).text
     )
-    invalid = await member.get("/own/stock/article?gtin=4006381333932")
+    invalid = await member.get("/admin/stock/article?gtin=4006381333932")
     assert invalid.status == 400
     assert "is not a valid barcode" in invalid.text
 
 
 async def test_low_stock_is_listed_with_a_supplier(member: AdminSession) -> None:
-    assert "Set a reorder point for a product" in parse_page(await member.get("/own/reorder")).text
+    assert "Set a reorder point for a product" in parse_page(await member.get("/admin/reorder")).text
     own_listing = {"title": "Marker yellow", "gtin": GTIN, "price_minor": 100, "currency": "EUR"}
     await member.node.perform(inventory_operations.add_listing, sku="PEN", listing=own_listing, quantity_milli=3_000)
-    assert (await member.post_form("/own/reorder", sku="PEN", point="2", lot="10")).status == 303
-    assert "No products are low on stock." in parse_page(await member.get("/own/reorder")).text
+    assert (await member.post_form("/admin/reorder", sku="PEN", point="2", lot="10")).status == 303
+    assert "No products are low on stock." in parse_page(await member.get("/admin/reorder")).text
     await member.node.perform(inventory_operations.set_stock, sku="PEN", quantity_milli=2_000)
-    text = parse_page(await member.get("/own/reorder?sku=PEN")).text
+    text = parse_page(await member.get("/admin/reorder?sku=PEN")).text
     assert "1 product is low on stock" in text
     assert f"10 x {GTIN}" in text
     assert "Cleo's Pens" in text, "the cheapest supplier other than the member itself"
     assert "15.00" in text
-    assert (await member.post_form("/own/reorder/remove", sku="PEN")).status == 303
-    assert "Low stock alerts" not in parse_page(await member.get("/own/reorder")).text
+    assert (await member.post_form("/admin/reorder/remove", sku="PEN")).status == 303
+    assert "Low stock alerts" not in parse_page(await member.get("/admin/reorder")).text
 
 
 async def test_invalid_reorder_form_shows_error(member: AdminSession) -> None:
@@ -92,7 +95,7 @@ async def test_invalid_reorder_form_shows_error(member: AdminSession) -> None:
         ({"sku": "NONE", "point": "few"}, "as a number"),
         ({"sku": "NONE", "point": "2", "lot": "many"}, "as a whole number"),
     ):
-        response = await member.post_form("/own/reorder", **fields)
+        response = await member.post_form("/admin/reorder", **fields)
         assert response.status == 400
         assert expected in response.text
     await member.node.perform(inventory_operations.add_listing, sku="PEN", listing={"title": "Marker"})

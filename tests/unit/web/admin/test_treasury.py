@@ -44,35 +44,35 @@ def treasurer(node: RunningNode) -> None:
 
 
 async def test_treasury_requires_login_and_treasurer_to_write(node: RunningNode, member: AdminSession) -> None:
-    for path in ("/own/purse", "/own/purse/export", "/own/purse/bill"):
+    for path in ("/admin/treasury", "/admin/treasury/export", "/admin/treasury/bill"):
         assert (await node.get(path)).status == 303
         assert (await member.get(path)).status == 200
-    assert "Add journal entry" not in (await member.get("/own/purse")).text
-    rejected = await member.post_form("/own/purse", what="contribution", amount="5")
+    assert "Add journal entry" not in (await member.get("/admin/treasury")).text
+    rejected = await member.post_form("/admin/treasury", what="contribution", amount="5")
     assert (rejected.status, "Only the treasurer" in rejected.text) == (400, True)
 
 
 async def test_treasurer_records_and_exports_entries(member: AdminSession, treasurer: None) -> None:
     fields = {"what": "contribution", "amount": "250", "name": "Mill <b>Street</b>", "text": "for the hall"}
-    assert (await member.post_form("/own/purse", **fields)).status == 303
-    assert (await member.post_form("/own/purse/cost", amount="6.50")).status == 303
-    page = parse_page(await member.get("/own/purse"))
+    assert (await member.post_form("/admin/treasury", **fields)).status == 303
+    assert (await member.post_form("/admin/treasury/cost", amount="6.50")).status == 303
+    page = parse_page(await member.get("/admin/treasury"))
     for text in ("€250.00 balance", "Mill <b>Street</b>", "1 of 1 members reports hosting costs of €6.50"):
         assert text in page.text
-    invalid = await member.post_form("/own/purse", what="fee", amount="5", text="<i>kept</i>")
+    invalid = await member.post_form("/admin/treasury", what="fee", amount="5", text="<i>kept</i>")
     assert (invalid.status, "Select a member" in invalid.text, "&lt;i&gt;kept" in invalid.text) == (400, True, True)
-    export = await member.get("/own/purse/export?form=csv")
+    export = await member.get("/admin/treasury/export?form=csv")
     assert "contribution,Mill <b>Street</b>,250.00,EUR,for the hall" in export.text
     assert "attachment" in export.headers["Content-Disposition"]
-    assert (await member.get("/own/purse/export?form=pdf")).status == 400
-    assert (await member.get("/own/purse?period=soon")).status == 400
+    assert (await member.get("/admin/treasury/export?form=pdf")).status == 400
+    assert (await member.get("/admin/treasury?period=soon")).status == 400
 
 
 async def test_sponsor_is_shown_only_if_policy_allows(
     member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fields = {"what": "contribution", "amount": "250", "name": "Mill Street", "link": "https://mill.example"}
-    await member.post_form("/own/purse", **fields, until="2999-12-31")
+    await member.post_form("/admin/treasury", **fields, until="2999-12-31")
     assert "Mill Street" not in (await member.node.get("/members")).text
     monkeypatch.setattr(parameters, "get_choice_parameter", lambda *_: "yes")
     page = await member.node.get("/votes")
@@ -102,23 +102,25 @@ async def test_treasurer_views_and_settles_a_statement(
     monkeypatch.setattr(
         treasury_statements, "load_statements", lambda *_: StatementRun(statements, (line,), (rest,), {"EUR": 200})
     )
-    page = parse_page(await member.get("/own/purse/bill?period=2026-12"))
+    page = parse_page(await member.get("/admin/treasury/bill?period=2026-12"))
     for text in ("Statement for 2026-12", "The co-op owes you: €93.00", "€95.00", "−€95.00", "€7.00 in billable sales"):
         assert text in page.text
-    assert "You owe the co-op: €95.00" in parse_page(await member.get(f"/own/purse/bill?member={other.hex()}")).text
-    export = await member.get("/own/purse/bill?period=2026-12&format=csv")
+    assert (
+        "You owe the co-op: €95.00" in parse_page(await member.get(f"/admin/treasury/bill?member={other.hex()}")).text
+    )
+    export = await member.get("/admin/treasury/bill?period=2026-12&format=csv")
     assert "anna,EUR,100.00,5.00,0.00,0.00,2.00,93.00,93.00" in export.text
     fields = {"member": me.hex(), "period": "2026-12", "currency": "EUR"}
-    changed = await member.post_form("/own/purse/bill", **fields, seen="94.00 EUR")
+    changed = await member.post_form("/admin/treasury/bill", **fields, seen="94.00 EUR")
     assert (changed.status, "has changed since" in changed.text) == (400, True)
-    assert (await member.post_form("/own/purse/bill", **fields, seen="93.00 EUR")).status == 303
-    journal = parse_page(await member.get("/own/purse")).text
+    assert (await member.post_form("/admin/treasury/bill", **fields, seen="93.00 EUR")).status == 303
+    journal = parse_page(await member.get("/admin/treasury")).text
     assert "Statement payout 2026-12" in journal
     assert "€95.00 was paid to sellers for orders that buyers have not paid" in journal
 
 
 async def test_empty_statement_is_explained(member: AdminSession) -> None:
-    page = parse_page(await member.get("/own/purse/bill")).text
+    page = parse_page(await member.get("/admin/treasury/bill")).text
     assert "This statement has no entries." in page
     assert "Central billing is turned off." in page
-    assert "the amounts may change" in parse_page(await member.get("/own/purse/bill?period=2999")).text
+    assert "the amounts may change" in parse_page(await member.get("/admin/treasury/bill?period=2999")).text

@@ -94,8 +94,8 @@ async def test_listing_has_price_stock_and_age(coop: LocalCoop) -> None:
     updated_at_ms = coop.clock.now_ms()
     shop.publish_records(
         [
-            listing_record("H-1", "Hammer", price_minor=1250, currency="EUR", brand="Forge", pictures=[b"\x07" * 32]),
-            stock_record("H-1", said_ms=updated_at_ms, quantity_milli=12_500),
+            listing_record("H-1", "Hammer", price_minor=1250, currency="EUR", brand="Forge", images=[b"\x07" * 32]),
+            stock_record("H-1", updated_at_ms=updated_at_ms, quantity_milli=12_500),
         ]
     )
     coop.clock.ahead_ms += 240_000
@@ -103,7 +103,7 @@ async def test_listing_has_price_stock_and_age(coop: LocalCoop) -> None:
         item = await node.json(f"/api/v1/listings/{own_id(node)}/H-1")
         body = await node.json("/api/v1/listings?q=hammer")
         member = await node.json(f"/api/v1/members/{own_id(node)}")
-    assert (item["title"], item["brand"], item["pictures"]) == ("Hammer", "Forge", ["07" * 32])
+    assert (item["title"], item["brand"], item["images"]) == ("Hammer", "Forge", ["07" * 32])
     assert (item["member"], item["member_name"], item["sku"]) == (shop.core.member_id.hex(), "Anna's Tools", "H-1")
     assert item["price"] == {"minor": 1250, "currency": "EUR", "text": "12.50 EUR"}
     (stock_level,) = item["stock"]
@@ -113,7 +113,7 @@ async def test_listing_has_price_stock_and_age(coop: LocalCoop) -> None:
         "quantity_milli": 12_500,
         "quantity": "12.5",
         "available": True,
-        "said_ms": updated_at_ms,
+        "updated_at_ms": updated_at_ms,
     }
     assert 240 <= item["age_s"] < 300
     assert updated_at_ms <= item["as_of_ms"] < updated_at_ms + 60_000
@@ -216,7 +216,7 @@ async def test_record_cannot_override_server_fields(solo_node: RunningNode) -> N
 
 async def test_future_dated_stock_still_ages(coop: LocalCoop) -> None:
     (shop,) = coop.create("Anna")
-    shop.publish_records([listing_record("s", "Saw"), stock_record("s", said_ms=2**53, available=True)])
+    shop.publish_records([listing_record("s", "Saw"), stock_record("s", updated_at_ms=2**53, available=True)])
     coop.clock.ahead_ms += DAY_MS
     async with running_node(shop) as node:
         item = await node.json(f"/api/v1/listings/{own_id(node)}/s")
@@ -228,7 +228,7 @@ async def test_future_dated_stock_still_ages(coop: LocalCoop) -> None:
 async def test_invalid_records_are_hidden(solo_node: RunningNode) -> None:
     await solo_node.publish(
         listing_record("good", "Good saw"),
-        (STOCK, records.make_stock_key("good"), encode({"said_ms": 1, "quantity_milli": -5})),
+        (STOCK, records.make_stock_key("good"), encode({"updated_at_ms": 1, "quantity_milli": -5})),
         raw_listing_record("bad", {"title": "Bad saw", "price_minor": -1, "currency": "EUR"}),
         (PROFILE, PROFILE_KEY, encode({"name": "x", "secret": b"\xff"})),
     )
@@ -244,7 +244,7 @@ async def test_extreme_prices_and_quantities_are_formatted(solo_node: RunningNod
         listing_record("kwd", "Dinar", price_minor=1250, currency="KWD"),
         listing_record("free", "Free", price_minor=0, currency="EUR"),
         listing_record("dear", "Dear", price_minor=10**15, currency="EUR"),
-        stock_record("dear", said_ms=0, quantity_milli=MAX_QUANTITY_MILLI),
+        stock_record("dear", updated_at_ms=0, quantity_milli=MAX_QUANTITY_MILLI),
     )
     by_sku = {item["sku"]: item for item in (await solo_node.json("/api/v1/listings"))["listings"]}
     assert {sku: item["price"]["text"] for sku, item in by_sku.items()} == {
@@ -464,7 +464,7 @@ async def test_etag_returns_304_until_data_changes(solo_node: RunningNode) -> No
 
 
 async def test_stock_change_is_visible_immediately(solo_node: RunningNode) -> None:
-    await solo_node.publish(listing_record("s", "Saw"), stock_record("s", said_ms=1, quantity_milli=1000))
+    await solo_node.publish(listing_record("s", "Saw"), stock_record("s", updated_at_ms=1, quantity_milli=1000))
     for quantity in range(5):
         await solo_node.perform(inventory_operations.set_stock, sku="s", quantity_milli=quantity * 1000)
         item = await solo_node.json(f"/api/v1/listings/{own_id(solo_node)}/s")
@@ -566,7 +566,7 @@ async def test_routes_match_the_documentation(solo_node: RunningNode) -> None:
 
 async def test_every_field_and_problem_type_is_documented(solo_node: RunningNode) -> None:
     await solo_node.publish(
-        listing_record("s", "Saw", price_minor=1, currency="EUR"), stock_record("s", said_ms=1, quantity_milli=1)
+        listing_record("s", "Saw", price_minor=1, currency="EUR"), stock_record("s", updated_at_ms=1, quantity_milli=1)
     )
     poll = await solo_node.perform(governance_operations.create_proposal, title="Fee", window_ms=60_000)
     await solo_node.perform(governance_operations.comment_on_proposal, proposal=poll["id"], text="Too low.")

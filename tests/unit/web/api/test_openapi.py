@@ -99,7 +99,7 @@ def test_invalid_parameter_error_states_the_constraint(query: str, sentence: str
 
 
 def test_first_duplicate_wins_and_unknown_parameters_are_ignored() -> None:
-    params = routing.parse_query(make_mocked_request("GET", "/?limit=2&limit=3&colour=red&q=1"), ListingSearchRequest)
+    params = routing.parse_query(make_mocked_request("GET", "/?limit=2&limit=3&color=red&q=1"), ListingSearchRequest)
     assert (params.limit, params.q, params.offset) == (2, "1", 0)
 
 

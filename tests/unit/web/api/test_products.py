@@ -33,7 +33,7 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
     anna.publish_records(
         [
             listing_record("a", "Claw hammer", price_minor=1_000, **price),
-            stock_record("a", said_ms=1, quantity_milli=1_000),
+            stock_record("a", updated_at_ms=1, quantity_milli=1_000),
         ]
     )
     anna.publish_records(

@@ -39,7 +39,9 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
     """Anna and Bert, with more listings than fit into one chunk."""
     coop = LocalCoop(tmp_path)
     anna, bert = coop.create("Anna", "Bert")
-    bert.publish_records([listing_record("nail/8", "Nail"), stock_record("nail/8", said_ms=1, quantity_milli=1_000)])
+    bert.publish_records(
+        [listing_record("nail/8", "Nail"), stock_record("nail/8", updated_at_ms=1, quantity_milli=1_000)]
+    )
     coop.sync()
     anna.publish_records(
         [

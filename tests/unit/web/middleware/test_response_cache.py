@@ -20,7 +20,7 @@ from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, runni
 async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", said_ms=1, quantity_milli=1_000)])
+    anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
     async with running_node(anna) as server:
         await wait_until(lambda: len(server.node.indexer.stock) > 0)
         yield server

@@ -21,17 +21,17 @@ from coopnode.web.admin import tenant_export
 from coopnode.web.middleware import rate_limit, sessions, tenant_proxy
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 
-PUBLIC_PATHS = ("/", "/members", "/votes", "/about", "/policy", "/minutes", "/list", "/wanted", "/basket", "/nothing")
+PUBLIC_PATHS = ("/", "/members", "/votes", "/about", "/policy", "/minutes", "/list", "/wanted", "/cart", "/nothing")
 ADMIN_PATHS = (
-    "/own",
-    "/own/health",
-    "/own/move",
-    "/own/stock",
-    "/own/stock/article",
-    "/own/stock/import",
-    "/own/feeds",
-    "/own/profile",
-    "/own/propose",
+    "/admin",
+    "/admin/health",
+    "/admin/move",
+    "/admin/stock",
+    "/admin/stock/article",
+    "/admin/stock/import",
+    "/admin/feeds",
+    "/admin/profile",
+    "/admin/propose",
 )
 
 
@@ -182,12 +182,12 @@ async def test_each_tenant_has_its_own_cart(nodes: tuple[RunningNode, RunningNod
     host, tenant, _ = nodes
     await tenant.publish(listing_record("P1", "Blue jug", price_minor=1_850, currency="EUR"))
     added = {"add": f"{tenant.node.context.member_id.hex()}:1:P1"}
-    response = await host.request("POST", "/at/mill/basket", data=added, headers={"Origin": host.url})
-    assert (response.status, response.headers["Location"]) == (303, "/at/mill/basket?done=added")
+    response = await host.request("POST", "/at/mill/cart", data=added, headers={"Origin": host.url})
+    assert (response.status, response.headers["Location"]) == (303, "/at/mill/cart?done=added")
     cookie, _, set_cookie = response.headers["Set-Cookie"].partition(";")
-    assert "Path=/at/mill/basket;" in f"{set_cookie};"
-    assert "Blue jug" in (await host.get("/at/mill/basket", headers={"Cookie": cookie})).text
-    assert "Blue jug" not in (await host.get("/basket", headers={"Cookie": cookie})).text
+    assert "Path=/at/mill/cart;" in f"{set_cookie};"
+    assert "Blue jug" in (await host.get("/at/mill/cart", headers={"Cookie": cookie})).text
+    assert "Blue jug" not in (await host.get("/cart", headers={"Cookie": cookie})).text
 
 
 async def test_tenant_over_quota_can_still_delete(nodes: tuple[RunningNode, RunningNode, FakeSupervisor]) -> None:
@@ -238,14 +238,14 @@ async def test_tenant_subdomain_is_a_separate_site(
         tenant.node.context.config, public_url="http://mill.shops.example", hosted_by=host.url
     )
     moved = await host.get("/at/mill/own/stock?q=x")
-    assert (moved.status, moved.headers["Location"]) == (308, "http://mill.shops.example/own/stock?q=x")
+    assert (moved.status, moved.headers["Location"]) == (308, "http://mill.shops.example/admin/stock?q=x")
     site_headers = {"Host": "mill.shops.example", "Origin": "http://mill.shops.example"}
     token = await tenant.node.write(sessions.create_login_token, tenant.node.context.env)
     entered = await host.request("POST", "/login", data={"token": token}, headers=site_headers)
-    assert (entered.status, entered.headers["Location"]) == (303, "/own")
+    assert (entered.status, entered.headers["Location"]) == (303, "/admin")
     cookie = entered.headers["Set-Cookie"].partition(";")[0]
     assert "Path=/;" in entered.headers["Set-Cookie"] + ";"
-    admin = await host.get("/own", headers=site_headers | {"Cookie": cookie})
+    admin = await host.get("/admin", headers=site_headers | {"Cookie": cookie})
     assert admin.status == 200
     assert "/at/mill" not in admin.text
     assert "coopnode host login mill" in (await host.get("/login", headers=site_headers)).text
@@ -277,7 +277,7 @@ async def test_tenant_content_cannot_inject_scripts(nodes: tuple[RunningNode, Ru
     )
     await tenant.publish(record)
     cookie, _form = await log_in(host, tenant)
-    for path in (f"/members/{tenant.node.context.member_id.hex()}", "/own/stock", "/own/stock/article?sku=P1"):
+    for path in (f"/members/{tenant.node.context.member_id.hex()}", "/admin/stock", "/admin/stock/article?sku=P1"):
         response = await host.get(f"/at/mill{path}", headers={"Cookie": cookie})
         assert response.status == 200, path
         assert "<script src=&#34;/x&#34;>" not in response.text
@@ -335,5 +335,5 @@ async def test_export_is_unavailable_when_not_hosted(nodes: tuple[RunningNode, R
     host, tenant, _ = nodes
     cookie, _form = await log_in(host, tenant)
     tenant.node.context.config = replace(tenant.node.context.config, public_url="")
-    response = await tenant.get("/own/move", headers={"Cookie": cookie})
+    response = await tenant.get("/admin/move", headers={"Cookie": cookie})
     assert response.status == 404

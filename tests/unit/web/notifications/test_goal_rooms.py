@@ -69,7 +69,7 @@ async def test_member_is_notified_once_per_channel(
     assert [(message["kind"], message["step"], message["room"]) for message in bodies] == [
         ("room", step, room) for step in ("invited", "said")
     ]
-    assert f"/own/rooms/{room}" in smtp.received[0].get_content()
+    assert f"/admin/rooms/{room}" in smtp.received[0].get_content()
     for text in (*(message["text"] for message in bodies), *(message.as_string() for message in smtp.received)):
         assert not [word for word in SECRETS if word in text]
 

@@ -122,7 +122,7 @@ async def test_seller_is_notified_once_per_channel(
     body, email_message = inbox.received[0][0], smtp.received[0]
     assert (body["kind"], body["step"], body["order"], body["number"]) == ("order", "order", order, "2027-00001")
     assert (email_message["Subject"], email_message["To"]) == ("You have a new order: 2027-00001.", "anna@mill.example")
-    assert f"/own/orders/{order}" in email_message.get_content()
+    assert f"/admin/orders/{order}" in email_message.get_content()
     assert smtp.logins == [PASSWORD.encode()]
     for text in (str(body), email_message.as_string()):
         assert not [word for word in ("Clara", "Muster", "Flour", "Mill Lane", "bert") if word in text]

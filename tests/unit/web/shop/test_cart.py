@@ -35,10 +35,10 @@ async def shop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
 
 async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
-    assert "Your cart is empty" in (await guest.page("/basket")).text
+    assert "Your cart is empty" in (await guest.page("/cart")).text
     response = await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6))
-    assert (response.status, response.headers["Location"]) == (303, "/basket?done=added")
-    cart_response = await guest.get("/basket?done=added")
+    assert (response.status, response.headers["Location"]) == (303, "/cart?done=added")
+    cart_response = await guest.get("/cart?done=added")
     assert cart_response.headers["Cache-Control"] == "no-store"
     text = parse_page(cart_response).text
     assert "Wheat flour, 1 kg" in text
@@ -54,19 +54,19 @@ async def test_cart_is_stored_only_in_the_browser(shop: RunningNode) -> None:
 async def test_cart_cookie_is_scoped_to_the_cart_path(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     response = await guest.add_to_cart((members[MILL], "w1", 2))
-    assert "Path=/basket" in response.headers["Set-Cookie"], "other pages must not receive the cookie"
+    assert "Path=/cart" in response.headers["Set-Cookie"], "other pages must not receive the cookie"
 
 
 async def test_cart_can_be_updated(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2), (members[CORNER], "tin", 6), (members[HARDWARE], "soap", 1))
-    rows = [str(field["value"]) for field in input_elements(await guest.page("/basket")) if field.get("name") == "item"]
+    rows = [str(field["value"]) for field in input_elements(await guest.page("/cart")) if field.get("name") == "item"]
     fields = [pair for row, quantity in zip(rows, "351", strict=True) for pair in (("item", row), ("packs", quantity))]
-    response = await guest.post("/basket/change", [*fields, ("remove", rows[2]), ("near", "47.0, 8.3")])
-    assert response.headers["Location"] == "/basket"
+    response = await guest.post("/cart/change", [*fields, ("remove", rows[2]), ("near", "47.0, 8.3")])
+    assert response.headers["Location"] == "/cart"
     assert [(item.sku, item.quantity) for item in guest.cart.items] == [("w1", 3), ("tin", 5)]
     assert guest.cart.near == "47.0, 8.3"
-    invalid = await guest.post("/basket/change", [("item", rows[0]), ("packs", "some")])
+    invalid = await guest.post("/cart/change", [("item", rows[0]), ("packs", "some")])
     assert "whole number" in parse_page(invalid, 400).text
     assert len(guest.cart.items) == 2, "the cart is unchanged"
 
@@ -74,7 +74,7 @@ async def test_cart_can_be_updated(shop: RunningNode) -> None:
 async def test_unavailable_items_show_alternative_sellers(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "rye", 1), (members[MILL], "w500", 30), (members[MILL], "rolls", 2))
-    page = await guest.page("/basket")
+    page = await guest.page("/cart")
     for expected in ("Sold out", "Only 20 left", "Minimum order: 5", "Available from other sellers: Corner Shop €0.85"):
         assert expected in page.text
     assert f"/listing/{members[CORNER]}/f" in page.attribute_values("a", "href")
@@ -89,12 +89,12 @@ async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> N
     await shop.wait_for_index()
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 1))
-    assert "cannot ship this order" in (await guest.page("/basket")).text
-    await guest.post("/basket/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "47.001, 8.301"})
-    assert "Cargo bike , €2.50" in (await guest.page("/basket")).text
-    assert "€4.10" in (await guest.page("/basket/send")).text
-    await guest.post("/basket/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "Atlantis"})
-    assert "We could not find “Atlantis”" in (await guest.page("/basket")).text
+    assert "cannot ship this order" in (await guest.page("/cart")).text
+    await guest.post("/cart/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "47.001, 8.301"})
+    assert "Cargo bike , €2.50" in (await guest.page("/cart")).text
+    assert "€4.10" in (await guest.page("/cart/send")).text
+    await guest.post("/cart/change", {"item": f"{members[MILL]}:1:w1", "packs": "1", "near": "Atlantis"})
+    assert "We could not find “Atlantis”" in (await guest.page("/cart")).text
 
 
 async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
@@ -118,8 +118,8 @@ async def test_one_checkout_orders_from_all_shops(shop: RunningNode) -> None:
 async def test_duplicate_checkout_submission_orders_once(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
-    form = hidden_fields(await guest.page("/basket/send")) | CUSTOMER
-    first, again = await guest.post("/basket/send", form), await guest.post("/basket/send", form)
+    form = hidden_fields(await guest.page("/cart/send")) | CUSTOMER
+    first, again = await guest.post("/cart/send", form), await guest.post("/cart/send", form)
     assert first.headers["Location"].partition("?")[0] == again.headers["Location"].partition("?")[0]
     assert (await shop.perform(order_operations.list_orders))["total"] == 1
 
@@ -127,13 +127,13 @@ async def test_duplicate_checkout_submission_orders_once(shop: RunningNode) -> N
 async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
-    form = hidden_fields(await guest.page("/basket/send")) | CUSTOMER
+    form = hidden_fields(await guest.page("/cart/send")) | CUSTOMER
     await shop.perform(
         inventory_operations.add_listing,
         sku="w1",
         listing={"title": "Wheat flour, 1 kg", "price_minor": 200, "currency": "EUR"},
     )
-    response = await guest.post("/basket/send", form)
+    response = await guest.post("/cart/send", form)
     text = (await guest.page(response.headers["Location"])).text
     assert "action needed" in text
     assert "You originally agreed to €3.20" in text
@@ -160,12 +160,12 @@ async def test_cross_origin_cart_and_checkout_posts_are_rejected(
 ) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
-    form, evil = hidden_fields(await guest.page("/basket/send")) | CUSTOMER, {"Origin": "https://evil.example"}
-    assert (await guest.post("/basket/send", form, **evil)).status == 403
-    assert (await guest.post("/basket", {"add": f"{members[MILL]}:1:w25"}, **evil)).status == 403
+    form, evil = hidden_fields(await guest.page("/cart/send")) | CUSTOMER, {"Origin": "https://evil.example"}
+    assert (await guest.post("/cart/send", form, **evil)).status == 403
+    assert (await guest.post("/cart", {"add": f"{members[MILL]}:1:w25"}, **evil)).status == 403
     assert (await shop.perform(order_operations.list_orders))["total"] == 0
     monkeypatch.setattr(csrf, "check_origin", lambda *_: None)
-    assert (await guest.post("/basket/send", form, **evil)).status == 303, "succeeds without the origin check"
+    assert (await guest.post("/cart/send", form, **evil)).status == 303, "succeeds without the origin check"
 
 
 async def test_orders_are_rate_limited_per_client(shop: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -188,7 +188,7 @@ async def test_guest_orders_respect_the_hourly_setting(shop: RunningNode) -> Non
     await guest.add_to_cart((members[HARDWARE], "soap", 1))
     assert "Try again later" in parse_page(await guest.check_out(), 429).text
     core.config = replace(core.config, guests_an_hour=0)
-    page = await guest.page("/basket")
+    page = await guest.page("/cart")
     assert "Guest checkout is not available" in page.text
     assert "Check out" not in page.text
 
@@ -198,13 +198,13 @@ async def test_logged_in_member_orders_in_its_own_name(shop: RunningNode) -> Non
     token = await shop.node.write(sessions.create_session, shop.node.context.env, "test")
     guest.cookies[sessions.get_session_cookie_name(shop.node.context.member_id)] = token
     await guest.add_to_cart((members[HARDWARE], "soap", 2), (members[MILL], "w1", 1))
-    page = await guest.page("/basket/send")
+    page = await guest.page("/cart/send")
     assert "You are ordering as The Mill" in page.text
     assert "Wheat flour" not in page.text, "a member cannot buy its own products"
     assert "The Mill" in [field.get("value") for field in input_elements(page)]
     form = hidden_fields(page) | CUSTOMER
-    assert (await guest.post("/basket/send", form | {"form": "x"})).status == 403
-    response = await guest.post("/basket/send", form)
+    assert (await guest.post("/cart/send", form | {"form": "x"})).status == 403
+    response = await guest.post("/cart/send", form)
     (bought,) = (await shop.perform(order_operations.list_orders, side="buyer"))["orders"]
     assert bought["title"] == "soap"
     order_path = response.headers["Location"].partition("?")[0]
@@ -221,7 +221,7 @@ async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> No
         (str(field["name"]), str(field["value"])) for field in input_elements(matches) if field.get("name") == "add"
     ]
     assert len(added) == 2
-    await guest.post("/basket", added)
+    await guest.post("/cart", added)
     assert {item.seller.hex() for item in guest.cart.items} == {members[MILL], members[HARDWARE]}
     planned = parse_page(await guest.post("/list/plan", {"text": "1.5 kg potatoes", "near": "47.005, 8.305"}))
     fields = [
@@ -230,7 +230,7 @@ async def test_lists_and_plans_can_be_added_to_the_cart(shop: RunningNode) -> No
         if field.get("name") in ("add", "way")
     ]
     assert ("add", f"{members[MILL]}:2:potato") in fields, "sold per kilogram, so rounded up to two"
-    await guest.post("/basket", fields)
+    await guest.post("/cart", fields)
     assert guest.cart.shipping_methods == {bytes.fromhex(members[MILL]): "pick-up"}
     page = await guest.page(f"/listing/{members[MILL]}/rolls")
     assert "5" in [field.get("value") for field in input_elements(page) if field.get("name") == "packs"], (
@@ -257,18 +257,18 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
         await guest.add_to_cart((members[MILL], "w1", 1), (members[CORNER], "tin", 1))
         rows = [(f"{members[MILL]}:1:w1", "1"), (f"{members[CORNER]}:1:tin", "1")]
         fields = [("near", "47.01, 8.3"), *(pair for row in rows for pair in zip(("item", "packs"), row, strict=True))]
-        assert "€16.39" in (await guest.page("/basket")).text
-        await guest.post("/basket/change", fields)
-        text = (await guest.page("/basket")).text
+        assert "€16.39" in (await guest.page("/cart")).text
+        await guest.post("/cart/change", fields)
+        text = (await guest.page("/cart")).text
         assert "Get everything in one delivery from The Mill for €3.00" in text
         assert "Save €10.80" in text
-        await guest.post("/basket/change", [*fields, ("together", "1")])
-        text = (await guest.page("/basket")).text
+        await guest.post("/cart/change", [*fields, ("together", "1")])
+        text = (await guest.page("/cart")).text
         assert "€5.59" in text
         assert "Delivered by The Mill." in text
         assert "Picked up and delivered by The Mill." in text
         assert "address" in [
-            field.get("id") for tag, field in (await guest.page("/basket/send")).tags if tag == "textarea"
+            field.get("id") for tag, field in (await guest.page("/cart/send")).tags if tag == "textarea"
         ]
         response = await guest.check_out()
         text = (await guest.page(response.headers["Location"])).text
@@ -281,10 +281,10 @@ async def test_unreplicated_shop_is_asked_for_a_quote(shop: RunningNode, monkeyp
     monkeypatch.setattr(CatalogReader, "is_remote", lambda *_: True)
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[CORNER], "kept-elsewhere", 3))
-    assert "The shop will send you a quote" in (await guest.page("/basket")).text
-    page = await guest.page("/basket/send")
+    assert "The shop will send you a quote" in (await guest.page("/cart")).text
+    page = await guest.page("/cart/send")
     assert "Quote to follow" in page.text
-    response = await guest.post("/basket/send", hidden_fields(page) | CUSTOMER)
+    response = await guest.post("/cart/send", hidden_fields(page) | CUSTOMER)
     text = (await guest.page(response.headers["Location"])).text
     assert "3 × kept-elsewhere" in text
     assert "The seller is calculating the price" in text or "waiting for the seller" in text

@@ -127,9 +127,9 @@ async def test_search_and_listing_pages(coop: LocalCoop) -> None:
     bert.publish_records(
         [
             listing_record("h", "Hammer", price_minor=123_456, currency="EUR", text="Heavy.\nVery.", tax_bp=1900),
-            stock_record("h", said_ms=now, quantity_milli=12_000),
+            stock_record("h", updated_at_ms=now, quantity_milli=12_000),
             listing_record("g", "Gone hammer"),
-            stock_record("g", said_ms=now, quantity_milli=0),
+            stock_record("g", updated_at_ms=now, quantity_milli=0),
             listing_record("m", "Maybe hammer"),
         ]
     )
@@ -176,7 +176,7 @@ async def test_member_content_is_escaped(coop: LocalCoop) -> None:
                 attributes={HOSTILE_TEXT: HOSTILE_TEXT},
                 language='"><b>',
                 url='https://example.org/"><script>',
-                picture_urls=["https://elsewhere.example/spy.png"],
+                image_urls=["https://elsewhere.example/spy.png"],
                 price_minor=1,
                 currency="EUR",
             )

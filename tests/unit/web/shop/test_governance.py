@@ -73,7 +73,7 @@ async def test_every_poll_state_has_a_distinct_label(four_members: InMemoryCoop)
     async with serve_member(four_members) as node:
         from coopnode.web.rendering import templates
 
-        macro: Any = templates._TEMPLATES.get_template("assembly.html").module
+        macro: Any = templates._TEMPLATES.get_template("macros/governance.html").module
         now_ms = node.node.context.env.now_ms()
         poll = {"opens_ms": now_ms + 60_000, "closes_ms": now_ms + 5 * 3_600_000, "enact_ms": now_ms + 3 * 86_400_000}
         labels = {

@@ -16,7 +16,7 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import HOSTILE_TEXT, parse_page
 
-PATH = "/own/guides"
+PATH = "/admin/guides"
 TEXT = "Come in.\n\n## Boxes\n- [Sizes](https://boxes.example/a.pdf)\n![A box](https://boxes.example/b.png)"
 
 

@@ -11,7 +11,14 @@ from coopnode.web.api import catalog
 from coopnode.web.shop import json_ld
 
 SITE = "https://shop.example"
-STOCK_LEVEL = {"location": "", "quantity_milli": 2500, "quantity": "2.5", "available": True, "said_ms": 1, "age_s": 1}
+STOCK_LEVEL = {
+    "location": "",
+    "quantity_milli": 2500,
+    "quantity": "2.5",
+    "available": True,
+    "updated_at_ms": 1,
+    "age_s": 1,
+}
 
 
 def listing_json(**fields: Any) -> dict[str, Any]:
@@ -28,8 +35,8 @@ def test_product_has_listing_details() -> None:
         category=["Tools", "Hammers"],
         gtin="4006381333931",
         weight_g=500,
-        attributes={"colour": "red"},
-        picture_urls=["javascript:alert(1)", "https://pictures.example/h.jpg"],
+        attributes={"color": "red"},
+        image_urls=["javascript:alert(1)", "https://images.example/h.jpg"],
         tax_included=True,
         stock=[STOCK_LEVEL],
     )
@@ -41,8 +48,8 @@ def test_product_has_listing_details() -> None:
         "4006381333931",
     )
     assert document["category"] == "Tools > Hammers"
-    assert document["image"] == ["https://pictures.example/h.jpg"]
-    assert document["additionalProperty"] == [{"@type": "PropertyValue", "name": "colour", "value": "red"}]
+    assert document["image"] == ["https://images.example/h.jpg"]
+    assert document["additionalProperty"] == [{"@type": "PropertyValue", "name": "color", "value": "red"}]
     offer = document["offers"]
     assert (offer["price"], offer["priceCurrency"], offer["availability"]) == (
         "12.50",

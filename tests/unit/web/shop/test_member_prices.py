@@ -31,7 +31,7 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
     anna.publish_records(
         [
             listing_record("flour", "Flour", price_minor=1_234, currency="EUR"),
-            stock_record("flour", quantity_milli=9_000, said_ms=1),
+            stock_record("flour", quantity_milli=9_000, updated_at_ms=1),
         ]
     )
     anna.run_operation(shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 0, "currency": "EUR"})
@@ -66,9 +66,9 @@ def reveals_discount(response: HttpResponse) -> bool:
 async def view_cart(node: RunningNode, anna: str, cookie: str = "") -> HttpResponse:
     """Return the cart page with one unit of flour."""
     origin = {"Origin": node.url, "Sec-Fetch-Site": "same-origin"}
-    added = await node.request("POST", "/basket", data={"add": f"{anna}:1:flour"}, headers=origin | {"Cookie": cookie})
+    added = await node.request("POST", "/cart", data={"add": f"{anna}:1:flour"}, headers=origin | {"Cookie": cookie})
     cart_cookie = str(added.headers["Set-Cookie"]).partition(";")[0]
-    return await node.get("/basket", headers={"Cookie": f"{cart_cookie}; {cookie}" if cookie else cart_cookie})
+    return await node.get("/cart", headers={"Cookie": f"{cart_cookie}; {cookie}" if cookie else cart_cookie})
 
 
 async def match_list(node: RunningNode, cookie: str = "", path: str = "/list") -> HttpResponse:
@@ -116,7 +116,7 @@ async def test_guest_never_sees_member_prices(node: RunningNode, member: AdminSe
         assert not reveals_discount(await match_list(node, path=path))
     body = {"items": [{"member": anna, "sku": "flour", "packs": 1}]}
     for headers in ({}, {"Cookie": member.cookie}):
-        assert not reveals_discount(await node.request("POST", "/api/v1/baskets/estimate", json=body, headers=headers))
+        assert not reveals_discount(await node.request("POST", "/api/v1/carts/estimate", json=body, headers=headers))
 
 
 async def test_caching_member_responses_would_leak_prices(
@@ -143,14 +143,14 @@ async def test_catalog_ignoring_the_viewer_would_leak_prices(
 
 async def test_discount_form_creates_and_removes_a_discount(member: AdminSession, anna: str) -> None:
     fields = {"name": "For Anna", "who": "named", "members": anna, "percent": "7.5", "until": "2999-12-31"}
-    assert (await member.post_form("/own/discounts", **fields)).status == 303
-    page = parse_page(await member.get("/own/discounts?name=For+Anna"))
+    assert (await member.post_form("/admin/discounts", **fields)).status == 303
+    page = parse_page(await member.get("/admin/discounts?name=For+Anna"))
     assert "7.5 % off" in page.text or "7.5 % off" in page.text
     assert {"value": "2999-12-31"}.items() <= next(
         attributes for _, attributes in page.tags if attributes.get("id") == "until"
     ).items()
     assert DISCOUNT_NAME in page.text, "other members' discounts are listed too"
-    invalid = await member.post_form("/own/discounts", name="For Anna", percent="200")
+    invalid = await member.post_form("/admin/discounts", name="For Anna", percent="200")
     assert (invalid.status, "up to 100" in invalid.text) == (400, True)
-    assert (await member.post_form("/own/discounts/remove", name="For Anna")).status == 303
-    assert "For Anna" not in parse_page(await member.get("/own/discounts")).text
+    assert (await member.post_form("/admin/discounts/remove", name="For Anna")).status == 303
+    assert "For Anna" not in parse_page(await member.get("/admin/discounts")).text

@@ -160,10 +160,10 @@ async def test_order_can_be_cancelled_once(shop: RunningNode) -> None:
 async def test_changed_quote_requires_buyer_acceptance(shop: RunningNode) -> None:
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w500", 20))
-    form = hidden_fields(await guest.page("/basket/send"))
+    form = hidden_fields(await guest.page("/cart/send"))
     await shop.perform(inventory_operations.set_stock, sku="w500", quantity_milli=3_000)
     await shop.wait_for_index()
-    order_path = (await guest.post("/basket/send", form | {"name": "Gil"})).headers["Location"].partition("?")[0]
+    order_path = (await guest.post("/cart/send", form | {"name": "Gil"})).headers["Location"].partition("?")[0]
     page = await guest.page(order_path)
     assert "Only 3 left" in page.text
     assert "Available from other sellers: Corner Shop" in page.text

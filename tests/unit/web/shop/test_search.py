@@ -38,7 +38,7 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
     bert.publish_records(
         [
             listing_record("b", "LED lamp", price_minor=499, **lamp),
-            stock_record("b", said_ms=time.time_ns() // 10**6, available=False),
+            stock_record("b", updated_at_ms=time.time_ns() // 10**6, available=False),
         ]
     )
     coop.sync()

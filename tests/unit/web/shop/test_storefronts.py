@@ -35,7 +35,7 @@ def coop(tmp_path: Path) -> LocalCoop:
         shop.run_operation(licenses.grant_license, said={"commission_bp": 1_000})
     coop.sync()
     corner.run_operation(
-        storefront_operations.set_storefront, name="Good things", text="Found for you.", colour="#ffee00"
+        storefront_operations.set_storefront, name="Good things", text="Found for you.", color="#ffee00"
     )
     corner.run_operation(sections.set_section, front="good-things", name="Baking", text="Begin here.", together=True)
     for sku, quantity in (("w1", 2), ("w500", 1)):
@@ -90,7 +90,7 @@ async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
     guest, member = GuestBrowser(mill), await member_ids(mill)
     path = f"/shop/{member[CORNER]}/good-things"
     via = hidden_fields(await guest.page(path))["via"]
-    response = await guest.post("/basket", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
+    response = await guest.post("/cart", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
     assert path in (await guest.page(response.headers["Location"])).attribute_values("a", "href"), (
         "the cart links back to the storefront"
     )
@@ -105,16 +105,16 @@ async def test_storefront_sale_earns_commission(mill: RunningNode) -> None:
 @pytest.mark.parametrize("via", ["", "x", "00:corner", f"{'0' * 40}:", f"{'0' * 40}:{'x' * 97}", f"{'0' * 40}:a\x07"])
 async def test_invalid_referrer_does_not_block_the_cart(mill: RunningNode, via: str) -> None:
     guest, member = GuestBrowser(mill), await member_ids(mill)
-    await guest.post("/basket", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
+    await guest.post("/cart", [("add", f"{member[MILL]}:2:w1"), ("via", via)])
     assert [item.sku for item in guest.cart.items] == ["w1"]
     assert not guest.cart.referrals
 
 
 async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSession) -> None:
     corner = (await member_ids(mill))[CORNER]
-    opened = await member.post_form("/own/storefront", front_name="Mill Lane", front_text="Our street.")
+    opened = await member.post_form("/admin/storefront", front_name="Mill Lane", front_text="Our street.")
     assert opened.headers["Location"] == "/shop/mill-lane"
-    form = parse_page(await member.get(f"/own/shops/goods?member={corner}&sku=tin"))
+    form = parse_page(await member.get(f"/admin/shops/goods?member={corner}&sku=tin"))
     assert "You earn 10 % of the price" in form.text
     item_form = {
         "member": corner,
@@ -124,15 +124,15 @@ async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSessi
         "text": "So good",
         "packs": "3",
     }
-    assert (await member.post_form("/own/shops/goods", **item_form)).headers[
+    assert (await member.post_form("/admin/shops/goods", **item_form)).headers[
         "Location"
-    ] == "/own/shops/mill-lane?done=shown"
+    ] == "/admin/shops/mill-lane?done=shown"
     assert "So good" in parse_page(await mill.get("/shop/mill-lane")).text
     assert (
         "whole number"
-        in parse_page(await member.post_form("/own/shops/goods", **item_form | {"packs": "some"}), 400).text
+        in parse_page(await member.post_form("/admin/shops/goods", **item_form | {"packs": "some"}), 400).text
     )
-    edit_path = "/own/shops/mill-lane"
+    edit_path = "/admin/shops/mill-lane"
     fields = {"section": "neighbours", "name": "Next door", "position": "1"}
     assert (await member.post_form(edit_path, **fields)).status == 303
     assert "Next door" in parse_page(await member.get(edit_path)).text
@@ -140,17 +140,17 @@ async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSessi
     assert (await member.post_form(edit_path, section="neighbours", take=f"{corner}:tin")).status == 303
     assert "So good" not in parse_page(await mill.get("/shop/mill-lane")).text
     assert (await member.post_form(edit_path, section="neighbours", remove="1")).status == 303
-    colored = {"front_key": "mill-lane", "front_name": "Mill Lane", "front_colour": "#123456"}
-    assert (await member.post_form("/own/storefront", **colored, front_tinted="1")).status == 303
+    colored = {"front_key": "mill-lane", "front_name": "Mill Lane", "front_color": "#123456"}
+    assert (await member.post_form("/admin/storefront", **colored, front_tinted="1")).status == 303
     assert "/look/123456.css" in (await mill.get("/shop/mill-lane")).text
-    assert (await member.post_form("/own/storefront", **colored)).status == 303
+    assert (await member.post_form("/admin/storefront", **colored)).status == 303
     assert "/look/" not in (await mill.get("/shop/mill-lane")).text
 
 
 async def test_storefront_api(mill: RunningNode) -> None:
     member = await member_ids(mill)
     (storefront,) = (await mill.json(f"/api/v1/storefronts/{member[CORNER]}"))["storefronts"]
-    assert (storefront["key"], storefront["colour"]) == ("good-things", "ffee00")
+    assert (storefront["key"], storefront["color"]) == ("good-things", "ffee00")
     detail = await mill.json(f"/api/v1/storefronts/{member[CORNER]}/good-things")
     assert [(section["name"], section["goes"]) for section in detail["sections"]] == [
         ("Baking", ""),
@@ -162,20 +162,20 @@ async def test_storefront_api(mill: RunningNode) -> None:
 
 
 async def test_storefront_logo_upload_and_removal(mill: RunningNode, member: AdminSession) -> None:
-    await member.post_form("/own/storefront", front_name="Mill Lane", front_text="Ours")
+    await member.post_form("/admin/storefront", front_name="Mill Lane", front_text="Ours")
     png = BytesIO()
     Image.new("RGB", (400, 100), "red").save(png, "PNG")
     form = aiohttp.FormData({"form": member.form, "sku": "mill-lane"})
     form.add_field("file", png.getvalue(), filename="logo.png")
     headers = {"Origin": mill.url, "Sec-Fetch-Site": "same-origin", "Cookie": member.cookie}
-    assert (await mill.request("POST", "/own/shops/logo", data=form, headers=headers)).status == 303
+    assert (await mill.request("POST", "/admin/shops/logo", data=form, headers=headers)).status == 303
     page = parse_page(await mill.get("/shop/mill-lane"))
     assert "Ours" in page.text, "the other fields are unchanged"
     (address,) = {src for src in page.attribute_values("img", "src") if "/logo?" in src}
     async with mill.client.get(mill.url + address) as response:
         assert (response.status, response.content_type) == (200, "image/webp")
     plain = {"front_key": "mill-lane", "front_name": "Mill Lane", "front_plain": "1"}
-    assert (await member.post_form("/own/storefront", **plain)).status == 303
+    assert (await member.post_form("/admin/storefront", **plain)).status == 303
     assert (await mill.get(address)).status == 404
 
 
@@ -183,29 +183,29 @@ async def test_seller_sees_license_requests(mill: RunningNode, member: AdminSess
     corner = bytes.fromhex((await member_ids(mill))[CORNER])
     request = LicenseRequestRow(mill.node.context.member_id, corner, bytes(16), "good-things", "Yours?", 1)
     await mill.node.write(lambda tables: tables.storefronts.save_license_request(request))
-    assert "1 member wants to list your products" in parse_page(await member.get("/own")).text
-    assert "Yours?" in parse_page(await member.get("/own/shops")).text
-    assert (await member.post_form("/own/shops/licence", members=CORNER, commission="5")).status == 303
-    assert "wants to list your products" not in parse_page(await member.get("/own")).text
+    assert "1 member wants to list your products" in parse_page(await member.get("/admin")).text
+    assert "Yours?" in parse_page(await member.get("/admin/shops")).text
+    assert (await member.post_form("/admin/shops/license", members=CORNER, commission="5")).status == 303
+    assert "wants to list your products" not in parse_page(await member.get("/admin")).text
 
 
 async def test_member_requests_a_license(mill: RunningNode, member: AdminSession) -> None:
     hardware = (await member_ids(mill))[HARDWARE]
-    path = f"/own/shops/goods?member={hardware}&sku=soap"
+    path = f"/admin/shops/goods?member={hardware}&sku=soap"
     assert "You need a license from" in parse_page(await member.get(path)).text
     request_form = {"member": hardware, "sku": "soap", "text": "For our readers"}
     assert (
         "Create a storefront first"
-        in parse_page(await member.post_form("/own/shops/licence/ask", **request_form), 400).text
+        in parse_page(await member.post_form("/admin/shops/license/ask", **request_form), 400).text
     )
-    await member.post_form("/own/storefront", front_name="Mill Lane")
-    assert (await member.post_form("/own/shops/licence/ask", **request_form)).status == 303
+    await member.post_form("/admin/storefront", front_name="Mill Lane")
+    assert (await member.post_form("/admin/shops/license/ask", **request_form)).status == 303
     assert "Your license request was sent to Bolts and More" in parse_page(await member.get(path)).text
-    assert "awaiting response" in parse_page(await member.get("/own/shops")).text
+    assert "awaiting response" in parse_page(await member.get("/admin/shops")).text
 
 
 async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSession) -> None:
-    path = "/own/shops/licence"
+    path = "/admin/shops/license"
     license_form = {
         "members": f"{CORNER}, Bolts",
         "commission": "7.5",
@@ -213,7 +213,7 @@ async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSe
         "until": "2099-12-31",
     }
     assert (await member.post_form(path, **license_form, countries="ch", tag="organic", name="Bakers")).status == 303
-    text = parse_page(await member.get("/own/shops")).text
+    text = parse_page(await member.get("/admin/shops")).text
     for expected in ("Bakers", "7.5 % commission", "Food › Bread", "CH", "organic", "31 Dec 2099"):
         assert expected in text
     for field, sentence in (
@@ -223,7 +223,7 @@ async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSe
     ):
         assert sentence in parse_page(await member.post_form(path, **license_form | {field: "xyz"}), 400).text
     assert (await member.post_form(f"{path}/revoke", name="Bakers")).status == 303
-    assert "Bakers" not in parse_page(await member.get("/own/shops")).text
+    assert "Bakers" not in parse_page(await member.get("/admin/shops")).text
 
 
 @pytest.mark.parametrize("color", [0x000000, 0xFFFFFF, 0xFFEE00, 0x12654A, 0x808080, 0xFF0000, 0x0000FF])

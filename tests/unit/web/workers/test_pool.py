@@ -26,7 +26,7 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
     anna.publish_records(
         [
             listing_record("a", "Claw hammer", price_minor=500, currency="EUR"),
-            stock_record("a", said_ms=1, quantity_milli=1_000),
+            stock_record("a", updated_at_ms=1, quantity_milli=1_000),
         ]
     )
     anna.core.config = replace(anna.core.config, workers=1)

@@ -19,7 +19,7 @@ async def test_worker_reads_from_postgresql(tmp_path: Path, monkeypatch: pytest.
     monkeypatch.setattr(database, "Database", postgres.get_server().open_database)
     coop = LocalCoop(tmp_path)
     (anna,) = coop.create("Anna")
-    anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", said_ms=1, quantity_milli=1_000)])
+    anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
     folder = anna.core.data_dir
     config.update_setting(folder.config, "store", postgres.get_server().url(folder.database))
     anna.core.config = replace(anna.core.config, workers=1)

@@ -67,7 +67,7 @@ async def running_worker(path: Path, store: str) -> AsyncIterator[str]:
 
 
 async def test_worker_reads_database_and_proxies_the_rest(tmp_path: Path, anna: MemberNode) -> None:
-    anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", said_ms=1, quantity_milli=1_000)])
+    anna.publish_records([listing_record("a", "Claw hammer"), stock_record("a", updated_at_ms=1, quantity_milli=1_000)])
     store = create_reader_role(anna.core.config.store)
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(aiohttp.ClientSession())

@@ -26,7 +26,7 @@ BOLT = {
     "minimum": 2,
     "tax_bp": 1900,
     "tax_included": False,
-    "picture_urls": ["https://bolts.example/pictures/m8x40.jpg"],
+    "image_urls": ["https://bolts.example/images/m8x40.jpg"],
     "url": "https://bolts.example/m8x40",
     "attributes": {"Length": "40 mm", "ECLASS-12.0": "23110107"},
 }
@@ -46,7 +46,7 @@ def import_modified_example(directory: Path, *replacements: tuple[str, str]) -> 
     for old, new in replacements:
         assert old in content
         content = content.replace(old, new)
-    return listings_by_sku(list(read_listings(write_file(directory, "catalogue.xml", content))))["HB-M8X40"]
+    return listings_by_sku(list(read_listings(write_file(directory, "catalog.xml", content))))["HB-M8X40"]
 
 
 def test_list_price_takes_precedence_over_customer_price(tmp_path: Path) -> None:

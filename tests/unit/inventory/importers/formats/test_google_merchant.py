@@ -22,7 +22,7 @@ EXTRA_FIELDS: dict[str, Any] = {
     "category": ["Food", "Honey"],
     "unit": "GRM",
     "pack_milli": 500_000,
-    "picture_urls": [f"https://orchard.example/{name}.jpg" for name in ("honey", "hive", "bee")],
+    "image_urls": [f"https://orchard.example/{name}.jpg" for name in ("honey", "hive", "bee")],
 }
 
 
@@ -37,7 +37,7 @@ def test_rss_feed_is_imported() -> None:
             | {
                 "price_minor": 690,  # A sale price without dates applies.
                 "brand": "Orchard and Hive",
-                "picture_urls": EXTRA_FIELDS["picture_urls"][:2],
+                "image_urls": EXTRA_FIELDS["image_urls"][:2],
                 "weight_g": 750,
             },
             (ImportedStockLevel(available=True),),

@@ -31,7 +31,7 @@ def test_product_table_is_imported() -> None:
             "price_minor": 3490,
             "currency": "EUR",
             "tax_included": True,
-            "picture_urls": ["https://tools.example/1.jpg", "https://tools.example/2.jpg"],
+            "image_urls": ["https://tools.example/1.jpg", "https://tools.example/2.jpg"],
             "attributes": {"Handle": "Ash", "Length": "110 cm"},
         },
         (ImportedStockLevel(quantity_milli=7_000),),
@@ -97,7 +97,7 @@ def test_zip_of_product_and_variant_tables_is_imported() -> None:
             "currency": "EUR",
             "tax_included": True,
             "weight_g": 300,
-            "picture_urls": ["https://tools.example/apron.jpg"],
+            "image_urls": ["https://tools.example/apron.jpg"],
             "attributes": {"Size": "M", "Colour": "Green"},
             "variant_of": "AP",
         },
@@ -107,7 +107,7 @@ def test_zip_of_product_and_variant_tables_is_imported() -> None:
     assert large.sku == "ap-l-green"
     # A surcharge of 2.00 EUR net is 2.38 EUR gross.
     assert (large.listing["price_minor"], large.listing["weight_g"]) == (3238, 350)
-    assert large.listing["picture_urls"] == ["https://tools.example/l.jpg"]
+    assert large.listing["image_urls"] == ["https://tools.example/l.jpg"]
     assert isinstance(trowel, ImportedListing)
     assert trowel.listing["attributes"] == {"Condition": "used"}
 

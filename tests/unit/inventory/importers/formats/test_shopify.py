@@ -39,8 +39,8 @@ OLD_COLUMNS = {
     "policy": "Variant Inventory Policy",
     "price": "Variant Price",
     "barcode": "Variant Barcode",
-    "picture": "Image Src",
-    "variant_picture": "Variant Image",
+    "image": "Image Src",
+    "variant_image": "Variant Image",
 }
 NEW_COLUMNS = OLD_COLUMNS | {
     "handle": "URL handle",
@@ -58,8 +58,8 @@ NEW_COLUMNS = OLD_COLUMNS | {
     "policy": "Continue selling when out of stock",
     "price": "Price",
     "barcode": "Barcode",
-    "picture": "Product image URL",
-    "variant_picture": "Variant image URL",
+    "image": "Product image URL",
+    "variant_image": "Variant image URL",
 }
 DIALECTS = pytest.mark.parametrize("names", [OLD_COLUMNS, NEW_COLUMNS], ids=["old", "new"])
 
@@ -82,7 +82,7 @@ def test_product_without_options(tmp_path: Path, names: dict[str, str]) -> None:
     row = product_row(
         text="<p>Loud.</p>", vendor="Clang", type="Accessories", category="Sport > Cycling", tags="safety, small",
         published="true", status="active", sku="'0012", grams="45", tracker="shopify", quantity="7", policy="deny",
-        barcode="2040000000011", picture="https://a.example/bell.jpg",
+        barcode="2040000000011", image="https://a.example/bell.jpg",
     )  # fmt: skip
     assert import_rows(tmp_path, row, names=names) == [
         ImportedListing(
@@ -93,7 +93,7 @@ def test_product_without_options(tmp_path: Path, names: dict[str, str]) -> None:
                 "brand": "Clang",
                 "category": ["Sport", "Cycling"],
                 "tags": ["safety", "small"],
-                "picture_urls": ["https://a.example/bell.jpg"],
+                "image_urls": ["https://a.example/bell.jpg"],
                 "weight_g": 45,
                 "price_minor": 850,
                 "currency": "EUR",
@@ -108,9 +108,9 @@ def test_product_without_options(tmp_path: Path, names: dict[str, str]) -> None:
 def test_extra_rows_add_variants_and_images(tmp_path: Path, names: dict[str, str]) -> None:
     outcomes = import_rows(
         tmp_path,
-        product_row(n1="Colour", v1="Red", n2="Size", v2="L", picture="https://a.example/1.jpg"),
-        {"handle": "bell", "v1": "Blue", "v2": "XL", "price": "9.00", "variant_picture": "https://a.example/b.jpg"},
-        {"handle": "bell", "picture": "https://a.example/2.jpg"},
+        product_row(n1="Colour", v1="Red", n2="Size", v2="L", image="https://a.example/1.jpg"),
+        {"handle": "bell", "v1": "Blue", "v2": "XL", "price": "9.00", "variant_image": "https://a.example/b.jpg"},
+        {"handle": "bell", "image": "https://a.example/2.jpg"},
         product_row(handle="lock", title="Lock", price="80"),
         names=names,
     )
@@ -121,8 +121,8 @@ def test_extra_rows_add_variants_and_images(tmp_path: Path, names: dict[str, str
         ("lock", 5, "Lock"),
     ]
     red, blue, lock = (outcome.listing for outcome in products)
-    assert red["picture_urls"] == ["https://a.example/1.jpg", "https://a.example/2.jpg"]
-    assert blue["picture_urls"] == ["https://a.example/b.jpg", *red["picture_urls"]]
+    assert red["image_urls"] == ["https://a.example/1.jpg", "https://a.example/2.jpg"]
+    assert blue["image_urls"] == ["https://a.example/b.jpg", *red["image_urls"]]
     assert blue["attributes"] == {"Colour": "Blue", "Size": "XL"}
     assert (blue["variant_of"], blue["price_minor"]) == ("bell", 900)
     assert "variant_of" not in lock
@@ -209,7 +209,7 @@ def test_shopify_sample_products() -> None:
             "Comfortable fit and tiled kalidoscope patterns.",
             "brand": "partners-demo",
             "tags": ["men"],
-            "picture_urls": ["https://burst.shopifycdn.com/photos/young-man-in-bright-fashion_925x.jpg"],
+            "image_urls": ["https://burst.shopifycdn.com/photos/young-man-in-bright-fashion_925x.jpg"],
             "price_minor": 5000,
             "currency": "USD",
         },

@@ -74,7 +74,7 @@ def test_simple_product_is_imported(tmp_path: Path) -> None:
             "currency": "EUR",
             "category": ["Garden", "Tools"],
             "tags": ["dig", "soil"],
-            "picture_urls": ["https://a.example/1.jpg", "https://a.example/2.jpg"],
+            "image_urls": ["https://a.example/1.jpg", "https://a.example/2.jpg"],
             "attributes": {"Material": "Ash, oiled, Steel"},
             "weight_g": 2100,
             "gtin": "2030000000012",
@@ -104,7 +104,7 @@ def test_variation_inherits_from_parent_in_any_row_order(tmp_path: Path, parent_
             "currency": "EUR",
             "category": ["Clothing"],
             "tags": ["summer"],
-            "picture_urls": ["https://a.example/tee.jpg"],
+            "image_urls": ["https://a.example/tee.jpg"],
             "attributes": {"Colour": "Blue"},
             "variant_of": "TEE",
         },
@@ -219,7 +219,7 @@ def test_woocommerce_sample_products() -> None:
         "price_minor": 1800,
         "currency": "EUR",
         "category": ["Clothing", "Accessories"],
-        "picture_urls": [image_base_url + "beanie.png"],
+        "image_urls": [image_base_url + "beanie.png"],
         "attributes": {"Color": "Red"},
     }
     hoodie = products["cc-hoodie-red"]
@@ -228,7 +228,7 @@ def test_woocommerce_sample_products() -> None:
         "price_minor": 4200,
         "currency": "EUR",
         "category": ["Clothing", "Hoodies"],
-        "picture_urls": [image_base_url + "hoodie-no-pocket-red.png"],
+        "image_urls": [image_base_url + "hoodie-no-pocket-red.png"],
         "attributes": {"Color": "Red", "Logo": "No"},
         "variant_of": "cc-hoodie",
     }

@@ -50,7 +50,7 @@ def test_german_export_is_imported() -> None:
             "currency": "EUR",
             "weight_g": 550,
             "variant_of": "BROT",
-            "picture_urls": ["https://ofen.example/brot.jpg"],
+            "image_urls": ["https://ofen.example/brot.jpg"],
             "attributes": {"Größe": "500 g"},
         },
         (ImportedStockLevel(quantity_milli=20_000),),
