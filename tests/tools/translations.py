@@ -24,69 +24,57 @@ from coopnode.protocol.governance.parameters import PARAMETERS
 from coopnode.web.middleware.responses import HTTP_PROBLEMS
 
 ROOT = Path(__file__).resolve().parents[2]
-MESSAGE_SOURCES = (
-    "coopnode/assembly",
-    "coopnode/desk",
-    "coopnode/server",
-    "coopnode/shopping/trip_export.py",
-    "coopnode/shopping/opening_hours.py",
-    "coopnode/shopping/labels.py",
-    "coopnode/sales/orders/labels.py",
-    "coopnode/goal_rooms/scenarios.py",
-    "coopnode/catalog/publication_status.py",
-    "coopnode/common/i18n.py",
+MESSAGE_SOURCES = tuple(
+    f"coopnode/{package}"
+    for package in ("catalog", "common", "goal_rooms", "governance", "inventory", "node", "sales", "shopping", "web")
 )
-"""Modules with messages that can appear on a web page."""
-KEYWORDS = {"_": None, "say": None, "words": None, "told": None, "ngettext": (1, 2), "told_many": (1, 2)}
+"""Packages with messages that can appear on a web page or in an email."""
+KEYWORDS = {
+    "_": None,
+    "say": None,
+    "make_phrase": None,
+    "translate_html": None,
+    "ngettext": (1, 2),
+    "translate_html_plural": (1, 2),
+}
 ERROR_CONSTRUCTORS = (
-    "NotFound",
-    "BadInput",
+    "FeedSourceError",
+    "FileStillChangingError",
+    "InvalidInputError",
     "NodeError",
-    "WrongCell",
-    "UnreadableFile",
+    "NotFoundError",
+    "ParseError",
     "UnknownColumnsError",
-    "bad",
-    "ShopError",
-    "StillWritten",
-    "trouble",
+    "UnreadableFileError",
+    "to_bad_row",
+    "translatable",
 )
 ERROR_SOURCES = (
-    *(
-        "coopnode/governance/parsing.py",
-        "coopnode/governance/service.py",
-        "coopnode/connectors",
-        "coopnode/sales/shipping/operations.py",
-        "coopnode/inventory/importers/operations.py",
-        "coopnode/shopping/operations.py",
-        "coopnode/inventory/reorder.py",
-        "coopnode/core/own_records.py",
-        "coopnode/exports",
-        "coopnode/feeds",
-        "coopnode/node/hosting/supervisor.py",
-        "coopnode/shopping/planner/worker.py",
-        "coopnode/inventory/operations.py",
-        "coopnode/governance/operations.py",
-        "coopnode/governance/proposal_builder.py",
-        "coopnode/shopping/rfq_operations.py",
-        "coopnode/storefronts",
-        "coopnode/rooms",
-        "coopnode/trade",
-    ),
-    *("coopnode/catalog/barcode_lookup.py", "coopnode/common/images.py", "coopnode/treasury", "coopnode/commons"),
-    *("coopnode/papers", "coopnode/sales/invoices/operations.py", "coopnode/sales/invoices/service.py"),
-    *(
-        "coopnode/inventory/importers/pipeline.py",
-        "coopnode/web/api/catalog.py",
-        "coopnode/web/services/listings.py",
-        "coopnode/web/middleware/csrf.py",
-    ),
-    *(
-        "coopnode/web/middleware/responses.py",
-        "coopnode/web/middleware/tenant_proxy.py",
-        "coopnode/web/services/checkout.py",
-    ),
-    *("coopnode/shopping/models.py", "coopnode/shopping/parser/parse.py"),
-    *("coopnode/governance/public_views.py", "coopnode/web/middleware/sessions.py", "coopnode/server/pages"),
+    "coopnode/catalog/barcode_lookup.py",
+    "coopnode/common/images.py",
+    "coopnode/common/money.py",
+    "coopnode/core/own_records.py",
+    "coopnode/goal_rooms",
+    "coopnode/governance/brands.py",
+    "coopnode/governance/guide_markup.py",
+    "coopnode/governance/guides.py",
+    "coopnode/governance/office_records.py",
+    "coopnode/governance/operations.py",
+    "coopnode/governance/parsing.py",
+    "coopnode/governance/proposal_builder.py",
+    "coopnode/governance/public_views.py",
+    "coopnode/governance/service.py",
+    "coopnode/inventory",
+    "coopnode/node/hosting/supervisor.py",
+    "coopnode/sales",
+    "coopnode/shopping",
+    "coopnode/treasury",
+    "coopnode/web/admin",
+    "coopnode/web/api/catalog.py",
+    "coopnode/web/middleware",
+    "coopnode/web/rendering",
+    "coopnode/web/services",
+    "coopnode/web/shop",
 )
 """Modules whose errors can appear on a web page. Errors are raised in English and translated on display."""
 ROW_LABELS = ("row {1}", "row {1} (line {2})", "product {1}")
