@@ -33,7 +33,7 @@ from coopnode.protocol.catalog.records import LISTING, POLICY, PROFILE, PROFILE_
 SHOPS, LINES, LISTS = 200, 30, 20
 ASSORTMENT_SHARE = 0.33
 """Share of all products that each shop sells."""
-ENDPOINTS = {"match list": "/api/v1/lists/match", "plan trip": "/api/v1/lists/plan"}
+ENDPOINTS = {"match list": "/api/v1/shopping-lists/match", "plan trip": "/api/v1/shopping-lists/plan"}
 
 
 def benchmark_shopping_lists() -> Iterator[BenchmarkResult]:

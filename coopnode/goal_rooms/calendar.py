@@ -73,14 +73,14 @@ def get_calendar_url(tx: Transaction, context: NodeContext, *, renew: bool = Fal
             CALENDAR_TOKEN_KEY,
             keystore.encrypt_secret(context.keys, token.encode(), _ENCRYPTION_CONTEXT, context.env.random_bytes),
         )
-    path = f"/dates/{token}.ics"
+    path = f"/calendar/{token}.ics"
     return {"path": path, "url": get_seller_info(tx, context).url.rstrip("/") + path}, PostCommit()
 
 
 def get_calendar_path(tx: Transaction, context: NodeContext) -> str:
     """Return the path of the member's calendar, or "" if none has been created."""
     token = _load_token(tx, context)
-    return f"/dates/{token}.ics" if token else ""
+    return f"/calendar/{token}.ics" if token else ""
 
 
 def render_member_calendar(tx: Transaction, context: NodeContext, token: str) -> str:

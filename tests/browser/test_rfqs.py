@@ -31,7 +31,7 @@ async def test_member_posts_and_responds_to_requests_on_a_phone(browser: Browser
     page.set_default_timeout(15_000)
     async with running_node(coop.shops[0]) as shop:
         await log_in(page, shop)
-        await page.goto(f"{shop.url}/wanted")
+        await page.goto(f"{shop.url}/rfqs")
         await page.get_by_label("What are you looking for?").fill("less energy")
         await page.get_by_label("Purpose").fill("Halve the bill of our ovens")
         await page.get_by_role("button", name="Post request").click()
@@ -60,9 +60,9 @@ async def test_request_pages_are_accessible(page: Page, tmp_path: Path) -> None:
     coop.sync()
     async with running_node(coop.shops[0]) as shop:
         await log_in(page, shop)
-        await page.goto(f"{shop.url}/admin/wanted")
+        await page.goto(f"{shop.url}/admin/rfqs")
         assert not await accessibility_violations(page)
-        await page.goto(f"{shop.url}/wanted")
+        await page.goto(f"{shop.url}/rfqs")
         for summary in await page.locator("summary").all():
             await summary.click()
         assert not await accessibility_violations(page)

@@ -56,17 +56,17 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
 
     # The hardware store licenses all members; the mill grants a license on request.
     await hardware.perform(licenses.grant_license, said={"commission_bp": 2_000})
-    await curator.goto(f"{corner.url}/admin/shops")
+    await curator.goto(f"{corner.url}/admin/storefronts")
     await curator.get_by_label("Storefront name").fill("Good things")
     await curator.get_by_role("button", name="Create storefront").click()
-    await curator.goto(f"{corner.url}/admin/shops/goods?member={ids[0]}&sku=w1")
+    await curator.goto(f"{corner.url}/admin/storefronts/goods?member={ids[0]}&sku=w1")
     await curator.get_by_role("button", name="Request license").click()
     await reload_until_shown(seller, f"{mill.url}/admin", "wants to list your products")
     await seller.get_by_role("link", name="Respond").click()
     await seller.get_by_label("Commission (%)").fill("10")
     await seller.get_by_role("button", name="Grant license").first.click()
     for member, sku, expected in ((ids[0], "w1", "You earn 10 %"), (ids[1], "soap", "You earn 20 %")):
-        await reload_until_shown(curator, f"{corner.url}/admin/shops/goods?member={member}&sku={sku}", expected)
+        await reload_until_shown(curator, f"{corner.url}/admin/storefronts/goods?member={member}&sku={sku}", expected)
         await curator.get_by_role("button", name="Add to storefront").click()
         await expect(curator.get_by_text("Added to your storefront.")).to_be_visible()
 

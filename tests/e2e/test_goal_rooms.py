@@ -119,7 +119,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     await page.goto(bakery.rpc("login")["urls"][0])
     await page.get_by_role("button", name="Log in on this browser").click()
     url = bakery.rpc("status")["url"]
-    await page.goto(f"{url}/wanted")
+    await page.goto(f"{url}/rfqs")
     await page.get_by_label("What are you looking for?").fill("less energy")
     await page.get_by_label("Purpose").fill("Halve the energy bill of our ovens")
     await page.get_by_role("button", name="Post request").click()
@@ -130,7 +130,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
         shop.rpc("wanted.answer", member=member, wish="less energy", text=f"{shop.home.name} can", kind=kind)
     wait_until(lambda: len(bakery.rpc("wanted.answers")["answers"]) == 3, "three responses")
     for shop in (solar, heat, adviser):
-        await page.goto(f"{url}/admin/wanted")
+        await page.goto(f"{url}/admin/rfqs")
         await page.get_by_role("button", name=f"Accept response {shop.home.name}").click()
     room_url = page.url
     room = room_url.rpartition("/")[2]

@@ -83,13 +83,13 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     browser = FormClient()
     browser.open(tenant["url"])
     browser.submit_form("/login")
-    assert browser.url == f"{host.url}/at/mill/own"
+    assert browser.url == f"{host.url}/at/mill/admin"
     assert all(url.startswith("/at/mill/") for url in browser.links), browser.links
     assert {cookie.path for cookie in browser.jar} == {"/at/mill"}
     hosted = ShopProcess(host.home / "hosted" / "mill")
     wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the hosted seller to be admitted")
-    browser.open("/at/mill/own/stock/article")
-    browser.submit_form("/admin/stock/article", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
+    browser.open("/at/mill/admin/stock/product")
+    browser.submit_form("/admin/stock/product", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
     (jug,) = wait_until(lambda: search_listings(other, "jug"), "the other member to receive the jug")
     assert jug["member"] == tenant["member"]
     assert jug["member_name"] == "Mill Street Pottery"
@@ -148,7 +148,7 @@ def test_hosted_seller_exports_shop_without_help_from_host(
     browser = FormClient()
     browser.open(host.cli_json("host", "login", "mill")["url"])
     browser.submit_form("/login")
-    browser.open("/at/mill/own/move")
+    browser.open("/at/mill/admin/move")
     target, form = browser.find_form("/admin/move")
     file = tmp_path / "shop.coopnode"
     browser.download(urllib.parse.urljoin(browser.url, target), form, file)
@@ -159,7 +159,7 @@ def test_hosted_seller_exports_shop_without_help_from_host(
     wait_until(lambda: is_running(hosted), "the tenant node to resume on its host")
     hosted.rpc("stock.add", sku="P2", listing={"title": "Green jug"})
     wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to receive the second jug")
-    browser.open("/at/mill/own/move")
+    browser.open("/at/mill/admin/move")
     with pytest.raises(urllib.error.HTTPError, match="410"):
         browser.submit_form("/admin/move/close")
     try:

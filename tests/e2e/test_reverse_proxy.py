@@ -233,7 +233,7 @@ def test_spoofed_forwarded_for_does_not_bypass_rate_limit(reverse_proxy: Reverse
 
 def test_large_uploads_are_allowed_only_for_admin(reverse_proxy: ReverseProxy) -> None:
     large = b"0" * 4 * 1024 * 1024
-    response = reverse_proxy.request("/api/v1/carts", headers={"Content-Type": "application/json"}, body=large)
+    response = reverse_proxy.request("/api/v1/checkout", headers={"Content-Type": "application/json"}, body=large)
     assert response[0] in (413, 502)  # From nginx and Caddy respectively.
     assert (
         reverse_proxy.request("/admin/stock/import", LOCALHOST, body=large)[0] == 401

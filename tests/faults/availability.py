@@ -155,7 +155,7 @@ class BuyerLoad:
         items = [{"sku": f"S{self._rng.randrange(LISTING_COUNT):06d}", "packs": 1}]
         order = {"member": self._member, "items": items, "way": "pick-up", "most": {"minor": 500, "currency": "EUR"}}
         checkout = {"person": GUEST, "orders": [order], "link": token}
-        async with session.post("/api/v1/carts", json=checkout, headers=self._random_client_headers()) as response:
+        async with session.post("/api/v1/checkout", json=checkout, headers=self._random_client_headers()) as response:
             error = await _describe_error(response)
         if not error:
             self.order_tokens.append(token)

@@ -77,7 +77,7 @@ def show_feed_webhook(tx: Transaction, context: NodeContext, *, name: str) -> tu
     """Return a feed's webhook URL and signing secret."""
     row = _require_feed(tx, name)
     config = models.parse_feed_config(row.settings)
-    url = f"{get_seller_info(tx, context).url.rstrip('/')}/push/{webhooks.get_webhook_token(context.keys, config)}"
+    url = f"{get_seller_info(tx, context).url.rstrip('/')}/webhooks/{webhooks.get_webhook_token(context.keys, config)}"
     # Shopify signs with its own client secret, which is not shown.
     secret = (
         webhooks.get_webhook_secret(context.keys, config, "") if config.kind is models.FeedKind.WOOCOMMERCE else None

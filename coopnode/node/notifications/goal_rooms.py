@@ -78,7 +78,7 @@ def _build_rfq_notification(
     body = {
         "id": notification_id,
         "kind": "wanted",
-        "text": f"{summary}\n\n{_('More on your own node:')} {url}/admin/wanted",
+        "text": f"{summary}\n\n{_('View details in your dashboard:')} {url}/admin/rfqs",
         "coop": membership.roster.name,
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),

@@ -117,7 +117,7 @@ def _build_license_notification(context: NodeContext, notice: NotificationRow, u
     body = {
         "id": f"{notice.notification_id}.{notice.thread_id.hex()}",
         "kind": "license",
-        "text": f"{summary}\n\n{_('More on your own node:')} {url}/admin/shops",
+        "text": f"{summary}\n\n{_('View details in your dashboard:')} {url}/admin/storefronts",
         "coop": membership.roster.name,
         "coop_id": membership.coop_id.hex(),
         "member": context.member_id.hex(),

@@ -142,7 +142,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     yield admin.page_route(PATH, list_rooms)
     yield admin.form_route(PATH, create_room)
-    yield admin.form_route("/admin/dates", renew_calendar_url)
+    yield admin.form_route("/admin/calendar", renew_calendar_url)
     yield admin.page_route(f"{PATH}/{{room}}", show_room)
     yield admin.page_route(f"{PATH}/{{room}}/export", export_room)
     yield admin.page_route(f"{PATH}/{{room}}/plan.ics", download_calendar)

@@ -14,7 +14,7 @@ from coopnode.core.rpc import require_operation
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/admin/pools"
+PATH = "/admin/group-buys"
 TEXT_FIELDS = ("member", "sku", "title", "price_each", "text")
 NUMBER_DEFAULTS = {"pieces": 1, "least": 1, "days": 14, "own": 0, "spare": 0}
 """Numeric fields and their values when left empty."""

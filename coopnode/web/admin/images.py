@@ -21,7 +21,7 @@ from coopnode.storage.image_store import MB, ImageStore
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.middleware import csrf
 
-LISTING_FORM_PATH = "/admin/stock/article"
+LISTING_FORM_PATH = "/admin/stock/product"
 _CHUNK_BYTES, _MAX_FIELD_BYTES = 256 * 1024, 400
 _IMAGE_FIELDS = ("images", "image_urls")
 
@@ -54,7 +54,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if storefront is None:
             raise NotFoundError("Storefront not found.")
         await admin.run_operation("storefront.set", key=key, name=storefront["name"], logo=digest)
-        return see_other(f"/admin/shops/{key}", done="saved")
+        return see_other(f"/admin/storefronts/{key}", done="saved")
 
     async def store_upload(request: web.Request) -> tuple[str, bytes]:
         """Store the uploaded image and return its target (SKU or storefront key) and hash."""
@@ -74,7 +74,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         await admin.run_operation("stock.add", sku=sku, listing=other_fields | image_fields)
 
     yield web.post("/admin/stock/image", upload_listing_image)
-    yield web.post("/admin/shops/logo", upload_logo)
+    yield web.post("/admin/storefronts/logo", upload_logo)
     yield admin.form_route("/admin/stock/image/remove", remove_listing_image)
 
 

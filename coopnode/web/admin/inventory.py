@@ -125,8 +125,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     yield admin.page_route(INVENTORY_PATH, list_inventory)
     yield admin.form_route(f"{INVENTORY_PATH}/quantity", set_quantity)
-    yield admin.page_route(f"{INVENTORY_PATH}/article", show_listing_form)
-    yield admin.form_route(f"{INVENTORY_PATH}/article", save_listing)
+    yield admin.page_route(f"{INVENTORY_PATH}/product", show_listing_form)
+    yield admin.form_route(f"{INVENTORY_PATH}/product", save_listing)
     yield admin.form_route(f"{INVENTORY_PATH}/remove", remove_listing)
 
 

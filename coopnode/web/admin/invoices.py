@@ -15,7 +15,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.shop import invoices
 
-PATH = "/admin/papers"
+PATH = "/admin/invoice-settings"
 TEXT_FIELDS = (
     *("name", "address", "postcode", "city", "country", "email", "phone", "vat_id", "tax_number", "registration"),
     *("exempt", "exempt_code", "peppol", "abroad", "reverse", "holder", "iban", "bic", "note", "prefix"),

@@ -125,20 +125,20 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         except ValueError:
             raise NodeError("This session has already ended.") from None
         await node.write(lambda tx: tx.sessions.delete(token_hash))
-        return see_other("/admin/browsers", done="ended")
+        return see_other("/admin/sessions", done="ended")
 
     async def set_passphrase(_request: web.Request, form: Form) -> web.StreamResponse:
         """Set or remove the login passphrase."""
         passphrase = form.get("passphrase", "")
         await node.write(sessions.set_passphrase, node.context.env, passphrase)
-        return see_other("/admin/browsers", done="passphrase" if passphrase else "no_passphrase")
+        return see_other("/admin/sessions", done="passphrase" if passphrase else "no_passphrase")
 
     yield web.get("/login", show_login)
     yield web.get("/login/{token}", show_login)
     yield web.post("/login", log_in)
     yield admin.form_route("/admin/leave", log_out)
-    yield admin.page_route("/admin/browsers", show_sessions)
-    yield admin.form_route("/admin/browsers/end", revoke_session)
+    yield admin.page_route("/admin/sessions", show_sessions)
+    yield admin.form_route("/admin/sessions/end", revoke_session)
     yield admin.form_route("/admin/passphrase", set_passphrase)
 
 

@@ -61,8 +61,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     yield admin.page_route("/admin/profile", show_profile)
     yield admin.form_route("/admin/profile", save_profile)
-    yield admin.form_route("/admin/references", publish_testimonial)
-    yield admin.form_route("/admin/references/hide", hide_testimonial)
+    yield admin.form_route("/admin/testimonials", publish_testimonial)
+    yield admin.form_route("/admin/testimonials/hide", hide_testimonial)
 
 
 def _to_form_values(profile: Json, name: str) -> Json:

@@ -18,7 +18,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 _ = i18n._
-PATH = "/admin/wanted"
+PATH = "/admin/rfqs"
 ROOMS_PATH = "/admin/rooms"
 
 
@@ -41,18 +41,18 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             raise InvalidInputError(_("Enter the number of days as a whole number, such as 30."))
         fields = {name: form.get(name, "") for name in names}
         await admin.run_operation("wanted.add", what=form.get("what", ""), days=int(days), **fields)
-        return see_other("/wanted", done="told")
+        return see_other("/rfqs", done="told")
 
     async def withdraw_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Withdraw a request."""
         await admin.run_operation("wanted.remove", what=form.get("what", ""))
-        return see_other("/wanted", done="gone")
+        return see_other("/rfqs", done="gone")
 
     async def respond_to_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Respond to another member's request."""
         fields = {name: form.get(name, "") for name in ("member", "wish", "kind", "text", "goods")}
         await admin.run_operation("wanted.answer", **fields)
-        return see_other("/wanted", done="answered")
+        return see_other("/rfqs", done="answered")
 
     async def open_room(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room with the authors of the selected responses."""

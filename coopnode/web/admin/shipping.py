@@ -12,7 +12,7 @@ from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/admin/delivery"
+PATH = "/admin/shipping"
 FIELDS = ("name", "fee", "free_from", "minimum", "currency", "within_km", "countries", "days_least", "days_most")
 MAX_DISTANCE_KM = 21_000
 

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/admin/lists"
+PATH = "/admin/shopping-lists"
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:

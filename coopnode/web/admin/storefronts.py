@@ -21,7 +21,7 @@ from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/admin/shops"
+PATH = "/admin/storefronts"
 ADD_PRODUCT_PATH = f"{PATH}/goods"
 DAY_MS = 86_400_000
 LICENSE_FIELDS = ("name", "members", "commission", "category", "tag", "countries", "until")

@@ -9,7 +9,7 @@ from aiohttp import web
 from coopnode.common.errors import NodeError
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
-PATH = "/admin/treasury/bill"
+PATH = "/admin/treasury/statement"
 CSV = "csv"
 
 

@@ -196,11 +196,11 @@ PROVED_LISTING: ApiEndpoint[ApiResponse] = ApiEndpoint(
     can_return_404=True,
 )
 RFQS = ApiEndpoint(
-    "wanted", "/api/v1/wanted", "List requests for quotation.", catalog_schemas.RfqListResponse, PaginationRequest
+    "wanted", "/api/v1/rfqs", "List requests for quotation.", catalog_schemas.RfqListResponse, PaginationRequest
 )
 SHOPPING_LIST_MATCH = ApiEndpoint(
     "list_match",
-    "/api/v1/lists/match",
+    "/api/v1/shopping-lists/match",
     "Find sellers for a shopping list.",
     shopping_schemas.ListMatchResponse,
     request_media_types=(JSON,),
@@ -208,7 +208,7 @@ SHOPPING_LIST_MATCH = ApiEndpoint(
 )
 SHOPPING_LIST_PLAN = ApiEndpoint(
     "list_plan",
-    "/api/v1/lists/plan",
+    "/api/v1/shopping-lists/plan",
     "Plan a trip for a shopping list.",
     shopping_schemas.TripPlanResponse,
     request_media_types=(JSON,),
@@ -216,7 +216,7 @@ SHOPPING_LIST_PLAN = ApiEndpoint(
 )
 CART_ESTIMATE = ApiEndpoint(
     "cart_estimate",
-    "/api/v1/carts/estimate",
+    "/api/v1/cart/estimate",
     "Estimate the cost of a multi-seller cart, including shipping.",
     sales_schemas.CartEstimateResponse,
     request_media_types=(JSON,),
@@ -224,7 +224,7 @@ CART_ESTIMATE = ApiEndpoint(
 )
 CHECKOUT = ApiEndpoint(
     "cart_send",
-    "/api/v1/carts",
+    "/api/v1/checkout",
     "Check out as a guest, placing one order per seller.",
     sales_schemas.CheckoutResponse,
     request_media_types=(JSON,),

@@ -94,7 +94,7 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
     yield from bind_operation(endpoints.ROOM, get_room)
     yield from bind_operation(endpoints.ROOM_ACTION, post_action)
     yield web.get("/room/{link}/plan.ics", get_room_calendar)
-    yield web.get("/dates/{link}.ics", get_member_calendar)
+    yield web.get("/calendar/{link}.ics", get_member_calendar)
 
 
 def _to_api_schema(view: Json, schema: type[msgspec.Struct]) -> Any:

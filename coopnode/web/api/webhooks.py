@@ -12,7 +12,7 @@ from coopnode.inventory.feeds import models as feed_models
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 
-PATH = "/push/{token}"
+PATH = "/webhooks/{token}"
 MAX_WEBHOOK_BYTES = 8 * 1024 * 1024
 """Fits a product with 2,000 variants.
 

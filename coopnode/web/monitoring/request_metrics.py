@@ -26,14 +26,14 @@ LAG_WINDOW_SAMPLES = 120
 CLIENT_GONE_STATUS = "gone"
 """Status label for requests whose client disconnected."""
 KIND_BY_PATH_PREFIX = {
-    **dict.fromkeys(("api", "coop", "gossip", "list", "own"), ""),
+    **dict.fromkeys(("api", "coop", "gossip", "list", "admin"), ""),
     **dict.fromkeys(("healthz", "readyz", "metrics"), "watching"),
     **dict.fromkeys(("cart", "order"), "buying"),
-    **dict.fromkeys(("room", "dates", "goal"), "room"),
-    **dict.fromkeys(("static", "look", "image", "images"), "file"),
-    "login": "own",
+    **dict.fromkeys(("room", "calendar", "goal"), "room"),
+    **dict.fromkeys(("static", "theme", "image", "images"), "file"),
+    "login": "admin",
     "at": "hosted",
-    "push": "feed",
+    "webhooks": "feed",
 }
 """Maps a route's first path segment to its label. "" means the segment itself."""
 

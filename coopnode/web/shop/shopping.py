@@ -104,7 +104,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
 
         return await render_page(node, cache, request, "admin/rfqs.html", build)
 
-    return [web.get(PATH, show_list_form), web.post(PATH, show_matches), web.get("/wanted", show_rfqs)]
+    return [web.get(PATH, show_list_form), web.post(PATH, show_matches), web.get("/rfqs", show_rfqs)]
 
 
 async def read_multi_form(request: web.Request) -> MultiForm:

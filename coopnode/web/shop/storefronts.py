@@ -104,7 +104,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
     return [
         web.get("/shop/{name}", show_own_storefront),
         web.get("/shop/{member}/{name}", show_member_storefront),
-        web.get("/look/{color}.css", _serve_theme_css),
+        web.get("/theme/{color}.css", _serve_theme_css),
     ]
 
 

@@ -88,5 +88,5 @@ def test_node_with_encrypted_keys_imports_shop_and_reports_sales(tmp_path: Path)
         assert shop.products[0]["stock_quantity"] == 3
         assert "has not imported" in member.run_failing("feed", "sold", "shop", "W9", "1")
         details = member.run_json("feed", "push", "shop")
-        assert re.fullmatch(r"http://127\.0\.0\.1:\d+/push/[0-9a-f]{32}", details["address"])
+        assert re.fullmatch(r"http://127\.0\.0\.1:\d+/webhooks/[0-9a-f]{32}", details["address"])
         assert "Secret: " in member.invoke("feed", "push", "shop").stdout

@@ -58,6 +58,6 @@ def test_room_provides_lists_orders_exports_and_calendar(data_dir: DataDirectory
     assert json.loads((tmp_path / "room.json").read_text("utf-8"))["whole"]["title"] == "Energy"
 
     address = invoke_room(data_dir, "dates").stdout
-    assert "/dates/" in address
+    assert "/calendar/" in address
     assert invoke_room(data_dir, "dates").stdout == address
     assert json.loads(invoke_room(data_dir, "dates", "--renew", "--json").stdout)["url"] != address.strip()

@@ -34,7 +34,7 @@ def get_member_calendar(house: RoomEnvironment, token: str, name: str = "solar")
 def get_calendar_token(house: RoomEnvironment, **options: Any) -> str:
     result = house.net.run_operation("solar", calendar.get_calendar_url, **options)
     assert result["url"].endswith(result["path"])
-    return str(result["path"]).removeprefix("/dates/").removesuffix(".ics")
+    return str(result["path"]).removeprefix("/calendar/").removesuffix(".ics")
 
 
 def test_due_dates_become_events_with_reminders_for_the_assignee(room_env: RoomEnvironment) -> None:

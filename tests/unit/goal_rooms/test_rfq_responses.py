@@ -144,7 +144,7 @@ def test_requester_is_notified_of_responses(room_env: RoomEnvironment) -> None:
     send_response(room_env, "solar", "We can, and cheaper.")
     (notification,) = core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK)
     assert (notification.body["kind"], notification.body["step"]) == ("wanted", "answered")
-    assert notification.body["text"].endswith("http://bakery/own/wanted")
+    assert notification.body["text"].endswith("http://bakery/admin/rfqs")
     assert "cheaper" not in str(notification.body), "notifications pass through third parties"
     core.database.write(lambda tables: tables.rfq_responses.delete_before(2**53))
     assert core.database.read(orders.get_due_notifications, core, "http://bakery", DeliveryChannel.WEBHOOK) == []

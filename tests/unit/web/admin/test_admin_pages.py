@@ -170,7 +170,7 @@ async def test_public_url_is_accepted_as_origin(node: RunningNode) -> None:
 
 
 async def test_admin_pages_require_login(node: RunningNode) -> None:
-    for path in ("/admin", "/admin/stock", "/admin/health", "/admin/browsers", "/admin/profile", "/admin/propose"):
+    for path in ("/admin", "/admin/stock", "/admin/health", "/admin/sessions", "/admin/profile", "/admin/propose"):
         response = await node.get(path)
         assert (response.status, response.headers["Cache-Control"]) == (303, "no-store")
     for path in ("/admin/stock/quantity", "/admin/stock/import", "/admin/passphrase", "/admin/propose", "/admin/leave"):
@@ -235,12 +235,12 @@ async def test_passphrase_guessing_is_throttled(
 
 async def test_session_and_passphrase_management(node: RunningNode, member: AdminSession) -> None:
     other = await log_in_admin(node)
-    rendered = parse_page(await member.get("/admin/browsers"))
+    rendered = parse_page(await member.get("/admin/sessions"))
     assert rendered.text.count("Firefox, Linux") == 2
     (session_id,) = [field["value"] for tag, field in rendered.tags if tag == "input" and field.get("name") == "id"]
-    assert (await member.post_form("/admin/browsers/end", id=session_id or "")).status == 303
+    assert (await member.post_form("/admin/sessions/end", id=session_id or "")).status == 303
     assert (await other.get("/admin")).status == 303
-    assert (await member.post_form("/admin/browsers/end", id="zz")).status == 409
+    assert (await member.post_form("/admin/sessions/end", id="zz")).status == 409
     assert (
         "12 to 200 characters" in parse_page(await member.post_form("/admin/passphrase", passphrase="short"), 400).text
     )
@@ -266,7 +266,7 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
         "attributes": "Flour: rye\nSalt: 1.8 %",
     }
     assert "No products yet" in parse_page(await member.get("/admin/stock")).text
-    assert (await member.post_form("/admin/stock/article", is_new="1", **product)).status == 303
+    assert (await member.post_form("/admin/stock/product", is_new="1", **product)).status == 303
     stored = (await node.perform(inventory_operations.show_listing, sku="rye-bread"))["listing"]
     assert stored == {
         "title": "Rye bread",
@@ -278,12 +278,12 @@ async def test_product_is_created_edited_and_removed(node: RunningNode, member: 
         "tax_included": True,
         "attributes": {"Flour": "rye", "Salt": "1.8 %"},
     }
-    form = parse_page(await member.get("/admin/stock/article?sku=rye-bread"))
+    form = parse_page(await member.get("/admin/stock/product?sku=rye-bread"))
     assert {"Rye bread", "4.20", "12", "Food > Bread", "7"} <= set(form.attribute_values("input", "value"))
-    again = await member.post_form("/admin/stock/article", is_new="1", sku="rye-bread", **product)
+    again = await member.post_form("/admin/stock/product", is_new="1", sku="rye-bread", **product)
     assert "You already have a product with this SKU." in parse_page(again, 400).text
     invalid = parse_page(
-        await member.post_form("/admin/stock/article", sku="rye-bread", **product | {"price": "dear"}), 400
+        await member.post_form("/admin/stock/product", sku="rye-bread", **product | {"price": "dear"}), 400
     )
     assert "dear" in invalid.attribute_values("input", "value")  # the input is preserved
 
@@ -303,7 +303,7 @@ async def test_fields_missing_from_the_form_are_preserved(node: RunningNode, mem
     await node.publish(
         listing_record("h", "Hammer", mpn="H-1", image_urls=["https://shop.example/h.jpg"], weight_g=500)
     )
-    assert (await member.post_form("/admin/stock/article", sku="h", title="Claw hammer")).status == 303
+    assert (await member.post_form("/admin/stock/product", sku="h", title="Claw hammer")).status == 303
     stored = (await node.perform(inventory_operations.show_listing, sku="h"))["listing"]
     assert stored["title"] == "Claw hammer"
     assert (stored["mpn"], stored["weight_g"], len(stored["image_urls"])) == ("H-1", 500, 1)
@@ -322,34 +322,34 @@ async def test_editing_the_title_preserves_tax_fields(
     node: RunningNode, member: AdminSession, tax_fields: dict[str, Any], expected: dict[str, Any]
 ) -> None:
     await node.publish(listing_record("h", "Hammer", price_minor=100, currency="EUR", **tax_fields))
-    form = parse_page(await member.get("/admin/stock/article?sku=h"))
+    form = parse_page(await member.get("/admin/stock/product?sku=h"))
     (ticked,) = (
         "checked" in field for tag, field in form.tags if tag == "input" and field.get("name") == "tax_included"
     )
     checkbox = {"tax_included": "1"} if ticked else {}
     filled = {"sku": "h", "title": "Claw hammer", "price": "1", "currency": "EUR", **checkbox}
     filled |= {"tax": "19"} if "tax_bp" in tax_fields else {}
-    assert (await member.post_form("/admin/stock/article", **filled)).status == 303
+    assert (await member.post_form("/admin/stock/product", **filled)).status == 303
     stored = (await node.perform(inventory_operations.show_listing, sku="h"))["listing"]
     assert {name: value for name, value in stored.items() if name.startswith("tax")} == expected
 
 
 async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, member: AdminSession) -> None:
     shipping_method = {"name": "Cargo bike", "fee": "4.50", "free_from": "40", "within_km": "7,5", "days_most": "2"}
-    invalid = parse_page(await member.post_form("/admin/delivery", **shipping_method | {"fee": ""}), 400)
+    invalid = parse_page(await member.post_form("/admin/shipping", **shipping_method | {"fee": ""}), 400)
     assert "Enter the shipping rate" in invalid.text
     assert "Cargo bike" in invalid.attribute_values("input", "value")
     assert (
         "in kilometers"
-        in parse_page(await member.post_form("/admin/delivery", **shipping_method | {"within_km": "0"}), 400).text
+        in parse_page(await member.post_form("/admin/shipping", **shipping_method | {"within_km": "0"}), 400).text
     )
     assert (
         "as a whole number"
-        in parse_page(await member.post_form("/admin/delivery", **shipping_method | {"days_most": "soon"}), 400).text
+        in parse_page(await member.post_form("/admin/shipping", **shipping_method | {"days_most": "soon"}), 400).text
     )
-    assert (await member.post_form("/admin/delivery", **shipping_method)).status == 303
+    assert (await member.post_form("/admin/shipping", **shipping_method)).status == 303
     assert {"4.50", "40.00", "7.5"} <= set(
-        parse_page(await member.get("/admin/delivery?name=Cargo+bike")).attribute_values("input", "value")
+        parse_page(await member.get("/admin/shipping?name=Cargo+bike")).attribute_values("input", "value")
     )
 
     hours = {"name": "Anna's Tools", "opening_hours": "Mon-Fri 8-18, Sa 8-12"}
@@ -363,8 +363,8 @@ async def test_shipping_methods_and_opening_hours_are_public(node: RunningNode, 
     assert "€4.50, free on orders of €40.00 or more" in rendered
     assert "within 7.5 km, 2 days" in rendered
 
-    assert (await member.post_form("/admin/delivery/remove", name="Cargo bike")).status == 303
-    assert "You currently offer pickup only" in parse_page(await member.get("/admin/delivery")).text
+    assert (await member.post_form("/admin/shipping/remove", name="Cargo bike")).status == 303
+    assert "You currently offer pickup only" in parse_page(await member.get("/admin/shipping")).text
 
 
 async def test_unmatched_list_item_can_become_a_request(node: RunningNode, member: AdminSession) -> None:
@@ -374,18 +374,18 @@ async def test_unmatched_list_item_can_become_a_request(node: RunningNode, membe
     assert "Request 3 blue wombats" not in parse_page(await node.request("POST", "/list", data=fields)).text, (
         "guests cannot post requests"
     )
-    assert (await member.post_form("/admin/wanted", what="3 blue wombats")).headers["Location"] == "/wanted?done=told"
-    rendered = parse_page(await node.get("/wanted")).text
+    assert (await member.post_form("/admin/rfqs", what="3 blue wombats")).headers["Location"] == "/rfqs?done=told"
+    rendered = parse_page(await node.get("/rfqs")).text
     assert "3 pieces blue wombats" in rendered
     assert "Remove" not in rendered
-    member_page = parse_page(await member.get("/wanted"))
+    member_page = parse_page(await member.get("/rfqs"))
     key = next(
         str(field["value"])
         for tag, field in member_page.tags
         if tag == "input" and field.get("type") == "hidden" and field["name"] == "what"
     )
-    assert (await member.post_form("/admin/wanted/remove", what=key)).status == 303
-    assert "No open requests" in parse_page(await node.get("/wanted")).text
+    assert (await member.post_form("/admin/rfqs/remove", what=key)).status == 303
+    assert "No open requests" in parse_page(await node.get("/rfqs")).text
 
 
 @pytest.fixture
@@ -424,13 +424,13 @@ async def test_member_saves_lists_and_selections(node_with_supplier: RunningNode
         "but not to other users"
     )
 
-    assert (await member.post_form("/admin/lists", list=encoded_list, name="Saturday")).status == 303
-    shown_lists = parse_page(await member.get("/admin/lists"))
+    assert (await member.post_form("/admin/shopping-lists", list=encoded_list, name="Saturday")).status == 303
+    shown_lists = parse_page(await member.get("/admin/shopping-lists"))
     assert "Saturday" in shown_lists.text
     assert encoded_list in shown_lists.attribute_values("input", "value")
-    assert (await node.get("/admin/lists")).status == 303
-    assert (await member.post_form("/admin/lists/remove", name="Saturday")).status == 303
-    assert "No saved lists yet" in parse_page(await member.get("/admin/lists")).text
+    assert (await node.get("/admin/shopping-lists")).status == 303
+    assert (await member.post_form("/admin/shopping-lists/remove", name="Saturday")).status == 303
+    assert "No saved lists yet" in parse_page(await member.get("/admin/shopping-lists")).text
 
 
 def upload_form(member: AdminSession, content: bytes, **fields: str) -> aiohttp.FormData:

@@ -418,8 +418,8 @@ async def test_room_export_and_calendar_feed(room: str, bakery: AdminSession) ->
     assert "attachment" in response.headers["Content-Disposition"]
     assert "Mount them" in response.text
     assert "SUMMARY:Mount them" in (await bakery.get(f"{ROOMS}/{room}/plan.ics")).text
-    await bakery.post_form("/admin/dates")
-    path = re.search(r"/dates/[\w-]{28}\.ics", parse_page(await bakery.get(ROOMS)).text)
+    await bakery.post_form("/admin/calendar")
+    path = re.search(r"/calendar/[\w-]{28}\.ics", parse_page(await bakery.get(ROOMS)).text)
     assert path
     assert "SUMMARY:Mount them" in (await GuestBrowser(bakery.node).get(path[0])).text
     invited = await bakery.post_form(f"{ROOMS}/{room}/invite", guest="Gil", role="expert")

@@ -15,7 +15,7 @@ from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import parse_page
 
-PATH = "/admin/pools"
+PATH = "/admin/group-buys"
 OIL = {"title": "Olive oil, case", "price_minor": 6_000, "currency": "EUR"}
 
 
@@ -100,7 +100,7 @@ async def test_member_organizes_and_cancels_a_group_buy(
     coop: LocalCoop, node: RunningNode, member: AdminSession
 ) -> None:
     mill = coop.shops[1].core.member_id.hex()
-    assert "/admin/pools?member=" in (await member.get(f"/listing/{mill}/oil")).text
+    assert "/admin/group-buys?member=" in (await member.get(f"/listing/{mill}/oil")).text
     page = parse_page(await member.get(f"{PATH}?member={mill}&sku=oil"))
     assert "oil" in page.attribute_values("input", "value")
     fields = {"member": mill, "sku": "oil", "title": "Small bottle", "pieces": "24", "may_leave": "1"}

@@ -73,7 +73,7 @@ async def latest_document_number(node: RunningNode, order: str, kind: str) -> st
 
 
 async def save_invoice_settings(member: AdminSession, **fields: str) -> Any:
-    return await member.post_form("/admin/papers", **({"name": "Mill GmbH", "days": "14", "iban": IBAN} | fields))
+    return await member.post_form("/admin/invoice-settings", **({"name": "Mill GmbH", "days": "14", "iban": IBAN} | fields))
 
 
 async def test_invoice_is_available_as_page_and_ubl(member: AdminSession) -> None:
@@ -201,7 +201,7 @@ async def test_invalid_invoice_settings_show_errors(member: AdminSession) -> Non
 async def test_settings_page_lists_missing_fields(member: AdminSession) -> None:
     assert (
         "Most countries also require: Address, City, Country, Tax number"
-        in parse_page(await member.get("/admin/papers")).text
+        in parse_page(await member.get("/admin/invoice-settings")).text
     )
     await save_invoice_settings(member, address="Mill 1", city="Berlin", country="DE", tax_number="12/34")
-    assert "Most countries" not in parse_page(await member.get("/admin/papers")).text
+    assert "Most countries" not in parse_page(await member.get("/admin/invoice-settings")).text

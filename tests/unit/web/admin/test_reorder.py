@@ -48,15 +48,15 @@ async def member(coop: LocalCoop) -> AsyncIterator[AdminSession]:
 
 
 async def test_barcode_prefills_from_other_listings(member: AdminSession) -> None:
-    page = parse_page(await member.get(f"/admin/stock/article?gtin={GTIN}"))
+    page = parse_page(await member.get(f"/admin/stock/product?gtin={GTIN}"))
     assert (
         "Ben's Paper and 1 more also sell this product" in page.text
         or "Cleo's Pens and 1 more also sell this product" in page.text
     )
     for expected in ("Marker yellow", "Stabilo", "Office &gt; Pens", "https://pens.example/marker.jpg"):
-        assert f'value="{expected}"' in (await member.get(f"/admin/stock/article?gtin={GTIN}")).text
+        assert f'value="{expected}"' in (await member.get(f"/admin/stock/product?gtin={GTIN}")).text
     fields = {"is_new": "1", "title": "Marker, yellow", "gtin": GTIN, "sku": "PEN", "price": "1.80", "quantity": "3"}
-    response = await member.post_form("/admin/stock/article", image="https://pens.example/marker.jpg", **fields)
+    response = await member.post_form("/admin/stock/product", image="https://pens.example/marker.jpg", **fields)
     assert response.status == 303
     assert (await member.node.perform(inventory_operations.show_listing, sku="PEN"))["listing"]["image_urls"] == [
         "https://pens.example/marker.jpg"
@@ -66,9 +66,9 @@ async def test_barcode_prefills_from_other_listings(member: AdminSession) -> Non
 async def test_unknown_or_invalid_barcode_is_reported(member: AdminSession) -> None:
     assert (
         "No other member sells this product yet"
-        in parse_page(await member.get("/admin/stock/article?gtin=96385074")).text
+        in parse_page(await member.get("/admin/stock/product?gtin=96385074")).text
     )
-    invalid = await member.get("/admin/stock/article?gtin=4006381333932")
+    invalid = await member.get("/admin/stock/product?gtin=4006381333932")
     assert invalid.status == 400
     assert "is not a valid barcode" in invalid.text
 

@@ -31,13 +31,13 @@ async def bakery(tmp_path: Path) -> AsyncIterator[RunningNode]:
 async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -> None:
     member = await log_in_admin(bakery)
     form = {"purpose": "Halve the bill", "where": "Basel", "budget": "12000 EUR", "kind": "", "days": "9"}
-    assert (await member.post_form("/admin/wanted", what="less energy", **form)).status == 303
-    assert (await member.post_form("/admin/wanted", what="less energy", days="x")).status == 400
-    public_text = parse_page(await bakery.get("/wanted")).text
+    assert (await member.post_form("/admin/rfqs", what="less energy", **form)).status == 303
+    assert (await member.post_form("/admin/rfqs", what="less energy", days="x")).status == 400
+    public_text = parse_page(await bakery.get("/rfqs")).text
     for text in ("Halve the bill", "up to €12,000.00", "Help wanted", "Help offered"):
         assert text in public_text
     assert "Send response" not in public_text, "guests cannot respond"
-    assert "No responses yet" in parse_page(await member.get("/admin/wanted")).text
+    assert "No responses yet" in parse_page(await member.get("/admin/rfqs")).text
 
     core = bakery.node.context
     expert = next(response for response in core.require_membership().roster.current if response != core.member_id)
@@ -46,24 +46,24 @@ async def test_response_to_a_request_leads_to_a_goal_room(bakery: RunningNode) -
     member_id = RfqResponseRow(thread_id, core.member_id, expert, key, "goal", "Let us see", "panel 1", 1)
     await bakery.node.write(lambda tables: tables.rfq_responses.save(member_id))
     assert "1 response to your requests" in parse_page(await member.get("/admin")).text
-    page = parse_page(await member.get("/admin/wanted")).text
+    page = parse_page(await member.get("/admin/rfqs")).text
     assert "Let us see" in page
     assert "Accept response" in page
-    room = (await member.post_form("/admin/wanted/meet", answers=thread_id.hex())).headers["Location"]
+    room = (await member.post_form("/admin/rfqs/meet", answers=thread_id.hex())).headers["Location"]
     assert room.startswith("/admin/rooms/")
-    assert "Open goal room" in parse_page(await member.get("/admin/wanted")).text
+    assert "Open goal room" in parse_page(await member.get("/admin/rfqs")).text
 
 
 async def test_member_responds_and_requests_help(bakery: RunningNode) -> None:
     member = await log_in_admin(bakery)
-    page = parse_page(await member.get("/wanted"))
+    page = parse_page(await member.get("/rfqs"))
     assert "Send response" in page.text
     assert "Request this help" in page.text
     fields = {str(single["name"]): str(single["value"]) for tag, single in page.tags if single.get("type") == "hidden"}
     form = {"member": "Mill", "wish": "somebody", "kind": "help", "text": "On Monday"}
-    assert (await member.post_form("/admin/wanted/answer", **form)).headers["Location"] == "/wanted?done=answered"
-    assert "On Monday" in parse_page(await member.get("/admin/wanted")).text
-    field = await member.post_form("/admin/wanted/ask", members=fields["members"], title=fields["title"], goal="A till")
+    assert (await member.post_form("/admin/rfqs/answer", **form)).headers["Location"] == "/rfqs?done=answered"
+    assert "On Monday" in parse_page(await member.get("/admin/rfqs")).text
+    field = await member.post_form("/admin/rfqs/ask", members=fields["members"], title=fields["title"], goal="A till")
     assert field.headers["Location"].startswith("/admin/rooms/")
-    many = await member.post_form("/admin/wanted/ask", members="Mill\r\nExpert\r\n", title="Tills", apart="1")
+    many = await member.post_form("/admin/rfqs/ask", members="Mill\r\nExpert\r\n", title="Tills", apart="1")
     assert many.headers["Location"] == "/admin/rooms"

@@ -44,7 +44,7 @@ def treasurer(node: RunningNode) -> None:
 
 
 async def test_treasury_requires_login_and_treasurer_to_write(node: RunningNode, member: AdminSession) -> None:
-    for path in ("/admin/treasury", "/admin/treasury/export", "/admin/treasury/bill"):
+    for path in ("/admin/treasury", "/admin/treasury/export", "/admin/treasury/statement"):
         assert (await node.get(path)).status == 303
         assert (await member.get(path)).status == 200
     assert "Add journal entry" not in (await member.get("/admin/treasury")).text
@@ -102,25 +102,25 @@ async def test_treasurer_views_and_settles_a_statement(
     monkeypatch.setattr(
         treasury_statements, "load_statements", lambda *_: StatementRun(statements, (line,), (rest,), {"EUR": 200})
     )
-    page = parse_page(await member.get("/admin/treasury/bill?period=2026-12"))
+    page = parse_page(await member.get("/admin/treasury/statement?period=2026-12"))
     for text in ("Statement for 2026-12", "The co-op owes you: €93.00", "€95.00", "−€95.00", "€7.00 in billable sales"):
         assert text in page.text
     assert (
-        "You owe the co-op: €95.00" in parse_page(await member.get(f"/admin/treasury/bill?member={other.hex()}")).text
+        "You owe the co-op: €95.00" in parse_page(await member.get(f"/admin/treasury/statement?member={other.hex()}")).text
     )
-    export = await member.get("/admin/treasury/bill?period=2026-12&format=csv")
+    export = await member.get("/admin/treasury/statement?period=2026-12&format=csv")
     assert "anna,EUR,100.00,5.00,0.00,0.00,2.00,93.00,93.00" in export.text
     fields = {"member": me.hex(), "period": "2026-12", "currency": "EUR"}
-    changed = await member.post_form("/admin/treasury/bill", **fields, seen="94.00 EUR")
+    changed = await member.post_form("/admin/treasury/statement", **fields, seen="94.00 EUR")
     assert (changed.status, "has changed since" in changed.text) == (400, True)
-    assert (await member.post_form("/admin/treasury/bill", **fields, seen="93.00 EUR")).status == 303
+    assert (await member.post_form("/admin/treasury/statement", **fields, seen="93.00 EUR")).status == 303
     journal = parse_page(await member.get("/admin/treasury")).text
     assert "Statement payout 2026-12" in journal
     assert "€95.00 was paid to sellers for orders that buyers have not paid" in journal
 
 
 async def test_empty_statement_is_explained(member: AdminSession) -> None:
-    page = parse_page(await member.get("/admin/treasury/bill")).text
+    page = parse_page(await member.get("/admin/treasury/statement")).text
     assert "This statement has no entries." in page
     assert "Central billing is turned off." in page
-    assert "the amounts may change" in parse_page(await member.get("/admin/treasury/bill?period=2999")).text
+    assert "the amounts may change" in parse_page(await member.get("/admin/treasury/statement?period=2999")).text

@@ -55,7 +55,7 @@ async def test_cart_estimate(shop: RunningNode) -> None:
         {"member": members[CORNER], "sku": "tin", "packs": 30},
         {"member": members[CORNER], "sku": "gone", "packs": 1},
     ]
-    result = await post_json(shop, "carts/estimate", {"items": items})
+    result = await post_json(shop, "cart/estimate", {"items": items})
     assert [total["text"] for total in result["totals"]] == ["19.00 EUR"]
     mill, corner = result["parts"]
     assert (mill["member_name"], mill["total"]["minor"], mill["delivery"][0]["way"]) == (MILL, 320, "fetch")
@@ -65,11 +65,11 @@ async def test_cart_estimate(shop: RunningNode) -> None:
 async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     members = await member_ids(shop)
     body = checkout_body(members[MILL], "w1", 2, most={"minor": 320, "currency": "EUR"}) | {"link": ORDER_TOKEN}
-    result = await post_json(shop, "carts", body)
+    result = await post_json(shop, "checkout", body)
     assert result["page"] == f"{shop.url}/order/{ORDER_TOKEN}"
     (order,) = result["orders"]
     assert (order["status"], order["total"]["minor"], order["number"]) == ("accepted", 320, order["number"])
-    assert await post_json(shop, "carts", body) == result, "checkout is idempotent"
+    assert await post_json(shop, "checkout", body) == result, "checkout is idempotent"
     assert (await shop.perform(order_operations.list_orders))["total"] == 1
     updated = await post_json(
         shop, f"orders/{ORDER_TOKEN}", {"order": order["thread"], "step": "cancel", "said": {"why": "Too much"}}
@@ -80,7 +80,7 @@ async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
 
 async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) -> None:
     members = await member_ids(shop)
-    result = await post_json(shop, "carts", checkout_body(members[MILL], "w1", 2))
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
     assert (order["status"], order["waits_for"]) == ("quoted", "order")
     data = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
@@ -92,7 +92,7 @@ async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) 
 
 async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
     members = await member_ids(shop)
-    result = await post_json(shop, "carts", checkout_body(members[MILL], "w1", 2))
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
     data = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
     step = {"order": order["thread"], "step": "order", "said": data}
@@ -105,9 +105,9 @@ async def test_shipping_requires_an_address(shop: RunningNode) -> None:
         shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 100, "currency": "EUR"}
     )
     members, max_total = await member_ids(shop), {"minor": 1_000, "currency": "EUR"}
-    (pickup_order,) = (await post_json(shop, "carts", checkout_body(members[MILL], "w1", 1, most=max_total)))["orders"]
+    (pickup_order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total)))["orders"]
     assert (pickup_order["status"], pickup_order["total"]["minor"]) == ("accepted", 160)
-    result = await post_json(shop, "carts", checkout_body(members[MILL], "w1", 1, most=max_total, way="parcel"))
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total, way="parcel"))
     (quoted_order,) = result["orders"]
     assert quoted_order["status"] == "quoted"
     data = {"quote": quoted_order["quote"]["id"], "delivery": 0, "total_minor": 260}
@@ -117,7 +117,7 @@ async def test_shipping_requires_an_address(shop: RunningNode) -> None:
 
 async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
     members = await member_ids(shop)
-    result = await post_json(shop, "carts", checkout_body(members[MILL], "w1", 2))
+    result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
     valid = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
     for step, data, expected in (
@@ -146,19 +146,19 @@ async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
 )
 async def test_invalid_checkout_is_rejected(shop: RunningNode, change: dict[str, Any], status: int) -> None:
     members = await member_ids(shop)
-    assert "detail" in await post_json(shop, "carts", checkout_body(members[MILL], "w1", 1) | change, status)
+    assert "detail" in await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1) | change, status)
     assert (await shop.perform(order_operations.list_orders))["total"] == 0
 
 
 async def test_cors_allows_estimates_but_not_checkout(shop: RunningNode) -> None:
     preflight_headers = {"Origin": "https://evil.example", "Access-Control-Request-Method": "POST"}
-    assert (await shop.request("OPTIONS", "/api/v1/carts/estimate", headers=preflight_headers)).status == 204
-    assert (await shop.request("OPTIONS", "/api/v1/carts", headers=preflight_headers)).status == 405
+    assert (await shop.request("OPTIONS", "/api/v1/cart/estimate", headers=preflight_headers)).status == 204
+    assert (await shop.request("OPTIONS", "/api/v1/checkout", headers=preflight_headers)).status == 405
     preflight = await shop.request("OPTIONS", f"/api/v1/orders/{ORDER_TOKEN}", headers=preflight_headers)
     assert "POST" not in preflight.headers["Access-Control-Allow-Methods"]
     members = await member_ids(shop)
     text = str(checkout_body(members[MILL], "w1", 1)).replace("'", '"')
-    plain = await shop.request("POST", "/api/v1/carts", data=text, headers={"Content-Type": "text/plain"})
+    plain = await shop.request("POST", "/api/v1/checkout", data=text, headers={"Content-Type": "text/plain"})
     assert plain.status == 415, "a page could send this without a preflight"
 
 

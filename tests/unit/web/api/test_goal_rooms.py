@@ -55,7 +55,7 @@ async def test_member_calendar_has_a_private_url(node: RunningNode) -> None:
     await node.perform(goal_rooms.operations.perform_room_action, room=opened["room"], act="task", said=task)
     path = (await node.perform(goal_rooms.calendar.get_calendar_url))["path"]
     assert "SUMMARY:Bake" in (await node.get(path)).text
-    assert (await node.get("/dates/x.ics")).status == 404
+    assert (await node.get("/calendar/x.ics")).status == 404
 
 
 @pytest.mark.parametrize(

@@ -77,16 +77,16 @@ async def test_too_many_optimality_checks_are_refused(shop: RunningNode, monkeyp
 
 @pytest.mark.parametrize("body", [b"", b"[]", b"{}", b'{"text": 1}', b'{"text": ""}', b'{"text": "x", "near": "here"}'])
 async def test_invalid_body_returns_400(shop: RunningNode, body: bytes) -> None:
-    response = await shop.request("POST", "/api/v1/lists/match", data=body, headers=JSON)
+    response = await shop.request("POST", "/api/v1/shopping-lists/match", data=body, headers=JSON)
     assert response.status == 400
     assert "Invalid request body" in response.json()["detail"]
 
 
 async def test_non_json_content_type_is_rejected(shop: RunningNode) -> None:
     """This forces a CORS preflight for cross-site requests."""
-    response = await shop.request("POST", "/api/v1/lists/match", data=b"{}", headers={"Content-Type": "text/plain"})
+    response = await shop.request("POST", "/api/v1/shopping-lists/match", data=b"{}", headers={"Content-Type": "text/plain"})
     assert response.status == 415
-    preflight = await shop.request("OPTIONS", "/api/v1/lists/match")
+    preflight = await shop.request("OPTIONS", "/api/v1/shopping-lists/match")
     assert (preflight.status, preflight.headers["Access-Control-Allow-Headers"]) == (204, "Content-Type")
 
 

@@ -41,7 +41,7 @@ def sign(secret: str, body: bytes = BODY) -> str:
 async def webhook_endpoint(node: RunningNode, name: str) -> tuple[str, str]:
     """Return a feed's webhook path and secret."""
     webhook = await node.perform(feed_operations.show_feed_webhook, name=name)
-    return "/push/" + webhook["address"].partition("/push/")[2], webhook["secret"] or ""
+    return "/webhooks/" + webhook["address"].partition("/webhooks/")[2], webhook["secret"] or ""
 
 
 async def test_signed_webhook_triggers_a_feed_run(node: RunningNode) -> None:

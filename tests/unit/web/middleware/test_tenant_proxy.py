@@ -21,13 +21,13 @@ from coopnode.web.admin import tenant_export
 from coopnode.web.middleware import rate_limit, sessions, tenant_proxy
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node
 
-PUBLIC_PATHS = ("/", "/members", "/votes", "/about", "/policy", "/minutes", "/list", "/wanted", "/cart", "/nothing")
+PUBLIC_PATHS = ("/", "/members", "/votes", "/about", "/policy", "/minutes", "/list", "/rfqs", "/cart", "/nothing")
 ADMIN_PATHS = (
     "/admin",
     "/admin/health",
     "/admin/move",
     "/admin/stock",
-    "/admin/stock/article",
+    "/admin/stock/product",
     "/admin/stock/import",
     "/admin/feeds",
     "/admin/profile",
@@ -92,7 +92,7 @@ async def log_in(host: RunningNode, tenant: RunningNode) -> tuple[str, str]:
     """Log in to the tenant's admin pages and return the session cookie and CSRF token."""
     token = await tenant.node.write(sessions.create_login_token, tenant.node.context.env)
     response = await host.request("POST", "/at/mill/login", data={"token": token}, headers={"Origin": host.url})
-    assert (response.status, response.headers["Location"]) == (303, "/at/mill/own")
+    assert (response.status, response.headers["Location"]) == (303, "/at/mill/admin")
     set_cookie = response.headers["Set-Cookie"]
     assert "Path=/at/mill" in set_cookie
     assert "HttpOnly" in set_cookie
@@ -131,12 +131,12 @@ async def test_form_post_reaches_the_tenant(nodes: tuple[RunningNode, RunningNod
     }
     headers = {"Cookie": cookie, "Origin": host.url, "Sec-Fetch-Site": "same-origin"}
     foreign = await host.request(
-        "POST", "/at/mill/own/stock/article", data=fields, headers=headers | {"Origin": "http://x"}
+        "POST", "/at/mill/admin/stock/product", data=fields, headers=headers | {"Origin": "http://x"}
     )
     assert foreign.status == 403
-    saved = await host.request("POST", "/at/mill/own/stock/article", data=fields, headers=headers)
+    saved = await host.request("POST", "/at/mill/admin/stock/product", data=fields, headers=headers)
     assert saved.status == 303
-    assert saved.headers["Location"].startswith("/at/mill/own/stock")
+    assert saved.headers["Location"].startswith("/at/mill/admin/stock")
     inventory, _ = await tenant.node.read(inventory_operations.list_listings, tenant.node.context)
     assert [item["sku"] for item in inventory["articles"]] == ["P1"]
 
@@ -156,7 +156,7 @@ async def test_host_cookies_are_not_forwarded(
 
     monkeypatch.setattr(tenant_proxy, "_build_upstream_headers", spy)
     host_cookie = f"{sessions.get_session_cookie_name(host.node.context.member_id)}=secret"
-    await host.get("/at/mill/own", headers={"Cookie": f"{host_cookie}; {cookie}; language=de"})
+    await host.get("/at/mill/admin", headers={"Cookie": f"{host_cookie}; {cookie}; language=de"})
     assert seen == [f"language=de; {cookie}"]
 
 
@@ -197,20 +197,20 @@ async def test_tenant_over_quota_can_still_delete(nodes: tuple[RunningNode, Runn
     supervisor.set_tenant(tenant, max_disk_mb=0)
     headers = {"Cookie": cookie, "Origin": host.url}
     fields = {"form": form, "sku": "P2", "title": "Green jug"}
-    rejected = await host.request("POST", "/at/mill/own/stock/article", data=fields, headers=headers)
+    rejected = await host.request("POST", "/at/mill/admin/stock/product", data=fields, headers=headers)
     assert rejected.status == 507
-    for path in ("%73tock/article", "stock/article?x=/remove"):
-        disguised = await host.request("POST", f"/at/mill/own/{path}", data=fields, headers=headers)
+    for path in ("%73tock/product", "stock/product?x=/remove"):
+        disguised = await host.request("POST", f"/at/mill/admin/{path}", data=fields, headers=headers)
         assert disguised.status == 507, "regardless of URL encoding"
     assert "ask your host for more" in rejected.text
-    removed = await host.request("POST", "/at/mill/own/stock/remove", data={"form": form, "sku": "P1"}, headers=headers)
+    removed = await host.request("POST", "/at/mill/admin/stock/remove", data={"form": form, "sku": "P1"}, headers=headers)
     assert removed.status == 303
 
 
 async def test_locked_shop_is_unlocked_with_passphrase(nodes: tuple[RunningNode, RunningNode, FakeSupervisor]) -> None:
     host, _, supervisor = nodes
     supervisor.passphrase = "seven brown loaves"
-    for path in ("/at/mill/", "/at/mill/own/stock", "/at/mill"):
+    for path in ("/at/mill/", "/at/mill/admin/stock", "/at/mill"):
         locked = await host.get(path)
         assert locked.status == 503
         assert "This shop is locked" in locked.text
@@ -237,7 +237,7 @@ async def test_tenant_subdomain_is_a_separate_site(
     tenant.node.context.config = replace(
         tenant.node.context.config, public_url="http://mill.shops.example", hosted_by=host.url
     )
-    moved = await host.get("/at/mill/own/stock?q=x")
+    moved = await host.get("/at/mill/admin/stock?q=x")
     assert (moved.status, moved.headers["Location"]) == (308, "http://mill.shops.example/admin/stock?q=x")
     site_headers = {"Host": "mill.shops.example", "Origin": "http://mill.shops.example"}
     token = await tenant.node.write(sessions.create_login_token, tenant.node.context.env)
@@ -277,7 +277,7 @@ async def test_tenant_content_cannot_inject_scripts(nodes: tuple[RunningNode, Ru
     )
     await tenant.publish(record)
     cookie, _form = await log_in(host, tenant)
-    for path in (f"/members/{tenant.node.context.member_id.hex()}", "/admin/stock", "/admin/stock/article?sku=P1"):
+    for path in (f"/members/{tenant.node.context.member_id.hex()}", "/admin/stock", "/admin/stock/product?sku=P1"):
         response = await host.get(f"/at/mill{path}", headers={"Cookie": cookie})
         assert response.status == 200, path
         assert "<script src=&#34;/x&#34;>" not in response.text
@@ -312,22 +312,22 @@ async def test_tenant_exports_its_node(
     cookie, form = await log_in(host, tenant)
     headers = {"Cookie": cookie, "Origin": host.url}
     code = archive_encryption.format_code(bytes(17))
-    assert "Export and download" in (await host.get("/at/mill/own/move", headers=headers)).text
-    invalid = await host.request("POST", "/at/mill/own/move", data={"form": form, "code": "ABCD"}, headers=headers)
+    assert "Export and download" in (await host.get("/at/mill/admin/move", headers=headers)).text
+    invalid = await host.request("POST", "/at/mill/admin/move", data={"form": form, "code": "ABCD"}, headers=headers)
     assert "eight groups" in invalid.text
-    sent = await host.request("POST", "/at/mill/own/move", data={"form": form, "code": code}, headers=headers)
+    sent = await host.request("POST", "/at/mill/admin/move", data={"form": form, "code": code}, headers=headers)
     assert (sent.status, sent.text) == (200, "mill" + "\0" * 17)
     assert "attachment" in sent.headers["Content-Disposition"]
     assert tenant_export.HOST_COMMAND_HEADER not in sent.headers
 
     # The export contains the keys, so it requires a recent login.
     monkeypatch.setattr(tenant_export, "RECENT_LOGIN_MS", 0)
-    assert "Export and download" not in (await host.get("/at/mill/own/move", headers=headers)).text
-    rejected = await host.request("POST", "/at/mill/own/move", data={"form": form, "code": code}, headers=headers)
+    assert "Export and download" not in (await host.get("/at/mill/admin/move", headers=headers)).text
+    rejected = await host.request("POST", "/at/mill/admin/move", data={"form": form, "code": code}, headers=headers)
     assert rejected.status == 403
     assert "For security, log out and log in again" in rejected.text
 
-    closed = await host.request("POST", "/at/mill/own/move/close", data={"form": form}, headers=headers)
+    closed = await host.request("POST", "/at/mill/admin/move/close", data={"form": form}, headers=headers)
     assert (closed.status, closed.headers["Location"], supervisor.removed) == (303, "/at/mill/", "mill")
 
 

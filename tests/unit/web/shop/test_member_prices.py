@@ -116,7 +116,7 @@ async def test_guest_never_sees_member_prices(node: RunningNode, member: AdminSe
         assert not reveals_discount(await match_list(node, path=path))
     body = {"items": [{"member": anna, "sku": "flour", "packs": 1}]}
     for headers in ({}, {"Cookie": member.cookie}):
-        assert not reveals_discount(await node.request("POST", "/api/v1/carts/estimate", json=body, headers=headers))
+        assert not reveals_discount(await node.request("POST", "/api/v1/cart/estimate", json=body, headers=headers))
 
 
 async def test_caching_member_responses_would_leak_prices(

@@ -69,7 +69,7 @@ async def test_any_node_serves_a_storefront_with_live_prices(mill: RunningNode) 
         assert expected in page.text
     assert "Alternatives: " in page.text
     assert "Add 2 to cart" in page.text
-    assert "/look/ffee00.css" in page.attribute_values("link", "href")
+    assert "/theme/ffee00.css" in page.attribute_values("link", "href")
     assert "/votes" not in page.attribute_values("a", "href"), "a storefront has no co-op navigation"
     assert "1 result for “stone 1 kg”" in parse_page(await mill.get(f"{path}?q=stone+1+kg")).text
     assert path in parse_page(await mill.get(f"/members/{member[CORNER]}")).attribute_values("a", "href")
@@ -114,7 +114,7 @@ async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSessi
     corner = (await member_ids(mill))[CORNER]
     opened = await member.post_form("/admin/storefront", front_name="Mill Lane", front_text="Our street.")
     assert opened.headers["Location"] == "/shop/mill-lane"
-    form = parse_page(await member.get(f"/admin/shops/goods?member={corner}&sku=tin"))
+    form = parse_page(await member.get(f"/admin/storefronts/goods?member={corner}&sku=tin"))
     assert "You earn 10 % of the price" in form.text
     item_form = {
         "member": corner,
@@ -124,15 +124,15 @@ async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSessi
         "text": "So good",
         "packs": "3",
     }
-    assert (await member.post_form("/admin/shops/goods", **item_form)).headers[
+    assert (await member.post_form("/admin/storefronts/goods", **item_form)).headers[
         "Location"
-    ] == "/admin/shops/mill-lane?done=shown"
+    ] == "/admin/storefronts/mill-lane?done=shown"
     assert "So good" in parse_page(await mill.get("/shop/mill-lane")).text
     assert (
         "whole number"
-        in parse_page(await member.post_form("/admin/shops/goods", **item_form | {"packs": "some"}), 400).text
+        in parse_page(await member.post_form("/admin/storefronts/goods", **item_form | {"packs": "some"}), 400).text
     )
-    edit_path = "/admin/shops/mill-lane"
+    edit_path = "/admin/storefronts/mill-lane"
     fields = {"section": "neighbours", "name": "Next door", "position": "1"}
     assert (await member.post_form(edit_path, **fields)).status == 303
     assert "Next door" in parse_page(await member.get(edit_path)).text
@@ -142,9 +142,9 @@ async def test_member_curates_a_storefront(mill: RunningNode, member: AdminSessi
     assert (await member.post_form(edit_path, section="neighbours", remove="1")).status == 303
     colored = {"front_key": "mill-lane", "front_name": "Mill Lane", "front_color": "#123456"}
     assert (await member.post_form("/admin/storefront", **colored, front_tinted="1")).status == 303
-    assert "/look/123456.css" in (await mill.get("/shop/mill-lane")).text
+    assert "/theme/123456.css" in (await mill.get("/shop/mill-lane")).text
     assert (await member.post_form("/admin/storefront", **colored)).status == 303
-    assert "/look/" not in (await mill.get("/shop/mill-lane")).text
+    assert "/theme/" not in (await mill.get("/shop/mill-lane")).text
 
 
 async def test_storefront_api(mill: RunningNode) -> None:
@@ -168,7 +168,7 @@ async def test_storefront_logo_upload_and_removal(mill: RunningNode, member: Adm
     form = aiohttp.FormData({"form": member.form, "sku": "mill-lane"})
     form.add_field("file", png.getvalue(), filename="logo.png")
     headers = {"Origin": mill.url, "Sec-Fetch-Site": "same-origin", "Cookie": member.cookie}
-    assert (await mill.request("POST", "/admin/shops/logo", data=form, headers=headers)).status == 303
+    assert (await mill.request("POST", "/admin/storefronts/logo", data=form, headers=headers)).status == 303
     page = parse_page(await mill.get("/shop/mill-lane"))
     assert "Ours" in page.text, "the other fields are unchanged"
     (address,) = {src for src in page.attribute_values("img", "src") if "/logo?" in src}
@@ -184,28 +184,28 @@ async def test_seller_sees_license_requests(mill: RunningNode, member: AdminSess
     request = LicenseRequestRow(mill.node.context.member_id, corner, bytes(16), "good-things", "Yours?", 1)
     await mill.node.write(lambda tables: tables.storefronts.save_license_request(request))
     assert "1 member wants to list your products" in parse_page(await member.get("/admin")).text
-    assert "Yours?" in parse_page(await member.get("/admin/shops")).text
-    assert (await member.post_form("/admin/shops/license", members=CORNER, commission="5")).status == 303
+    assert "Yours?" in parse_page(await member.get("/admin/storefronts")).text
+    assert (await member.post_form("/admin/storefronts/license", members=CORNER, commission="5")).status == 303
     assert "wants to list your products" not in parse_page(await member.get("/admin")).text
 
 
 async def test_member_requests_a_license(mill: RunningNode, member: AdminSession) -> None:
     hardware = (await member_ids(mill))[HARDWARE]
-    path = f"/admin/shops/goods?member={hardware}&sku=soap"
+    path = f"/admin/storefronts/goods?member={hardware}&sku=soap"
     assert "You need a license from" in parse_page(await member.get(path)).text
     request_form = {"member": hardware, "sku": "soap", "text": "For our readers"}
     assert (
         "Create a storefront first"
-        in parse_page(await member.post_form("/admin/shops/license/ask", **request_form), 400).text
+        in parse_page(await member.post_form("/admin/storefronts/license/ask", **request_form), 400).text
     )
     await member.post_form("/admin/storefront", front_name="Mill Lane")
-    assert (await member.post_form("/admin/shops/license/ask", **request_form)).status == 303
+    assert (await member.post_form("/admin/storefronts/license/ask", **request_form)).status == 303
     assert "Your license request was sent to Bolts and More" in parse_page(await member.get(path)).text
-    assert "awaiting response" in parse_page(await member.get("/admin/shops")).text
+    assert "awaiting response" in parse_page(await member.get("/admin/storefronts")).text
 
 
 async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSession) -> None:
-    path = "/admin/shops/license"
+    path = "/admin/storefronts/license"
     license_form = {
         "members": f"{CORNER}, Bolts",
         "commission": "7.5",
@@ -213,7 +213,7 @@ async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSe
         "until": "2099-12-31",
     }
     assert (await member.post_form(path, **license_form, countries="ch", tag="organic", name="Bakers")).status == 303
-    text = parse_page(await member.get("/admin/shops")).text
+    text = parse_page(await member.get("/admin/storefronts")).text
     for expected in ("Bakers", "7.5 % commission", "Food › Bread", "CH", "organic", "31 Dec 2099"):
         assert expected in text
     for field, sentence in (
@@ -223,7 +223,7 @@ async def test_license_is_granted_and_revoked(mill: RunningNode, member: AdminSe
     ):
         assert sentence in parse_page(await member.post_form(path, **license_form | {field: "xyz"}), 400).text
     assert (await member.post_form(f"{path}/revoke", name="Bakers")).status == 303
-    assert "Bakers" not in parse_page(await member.get("/admin/shops")).text
+    assert "Bakers" not in parse_page(await member.get("/admin/storefronts")).text
 
 
 @pytest.mark.parametrize("color", [0x000000, 0xFFFFFF, 0xFFEE00, 0x12654A, 0x808080, 0xFF0000, 0x0000FF])
@@ -238,5 +238,5 @@ def test_any_theme_color_has_sufficient_contrast(color: int) -> None:
 
 
 async def test_invalid_theme_color_is_not_found(mill: RunningNode) -> None:
-    assert (await mill.get("/look/12654a.css")).headers["Content-Type"].startswith("text/css")
-    assert (await mill.get("/look/green.css")).status == 404
+    assert (await mill.get("/theme/12654a.css")).headers["Content-Type"].startswith("text/css")
+    assert (await mill.get("/theme/green.css")).status == 404

@@ -57,10 +57,10 @@ async def test_member_publishes_and_hides_testimonials(net: InMemoryCoop) -> Non
     async with running_node(MemberNode(solar.context, solar.lock)) as node:
         member = await log_in_admin(node)
         assert "Publish" in parse_page(await member.get("/admin/profile")).text
-        response = await member.post_form("/admin/references", key=key)
+        response = await member.post_form("/admin/testimonials", key=key)
         assert (response.status, response.headers["Location"]) == (303, "/admin/profile?done=saved")
         assert "Published" in parse_page(await member.get("/admin/profile")).text
-        assert (await member.post_form("/admin/references/hide", key=key)).status == 303
+        assert (await member.post_form("/admin/testimonials/hide", key=key)).status == 303
         assert "Publish" in parse_page(await member.get("/admin/profile")).text
-        assert (await member.post_form("/admin/references", key="00")).status == 404
+        assert (await member.post_form("/admin/testimonials", key="00")).status == 404
     scenario.net["bakery"].close()
