@@ -58,7 +58,7 @@ def _import_twice(directory: Path, count: int) -> tuple[CommandResult, CommandRe
     directory.mkdir()
     path = directory / "stock.csv"
     _run_command(directory, "init", "--name", "Benchmark", "--port", "0")
-    _run_command(directory, "coop", "found", "Benchmark")
+    _run_command(directory, "coop", "create", "Benchmark")
     _write_csv(path, count, changed=False)
     first = _run_command(directory, "stock", "import", str(path))
     _write_csv(path, count, changed=True)

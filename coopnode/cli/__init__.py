@@ -109,7 +109,7 @@ for command in (
     discount.discount,
     order_actions.order,
     order.show_outbox,
-    invoice.invoice_settings,
+    invoice.invoice,
     pickup_route.pickup_route,
     group_buy.group_buy,
     room.room,

@@ -156,7 +156,7 @@ class NodeContext:
         """Return the membership. Raises NodeError if this node belongs to no co-op."""
         if self.ingest.membership is None:
             raise NodeError(
-                "This node does not belong to a co-op yet. Create one with `coopnode coop found NAME` or join "
+                "This node does not belong to a co-op yet. Create one with `coopnode coop create NAME` or join "
                 "one with `coopnode coop join INVITATION`."
             )
         return self.ingest.membership

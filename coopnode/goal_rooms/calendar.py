@@ -87,7 +87,7 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
     """Return the calendar of polls and room due dates for a token. Raises NotFoundError."""
     expected = _load_token(tx, context)
     if not expected or not hmac.compare_digest(expected.encode(), token.encode(errors="replace")):
-        raise NotFoundError("Calendar not found. Run `coopnode room dates` to get your calendar URL.")
+        raise NotFoundError("Calendar not found. Run `coopnode room calendar` to get your calendar URL.")
     governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
     unvoted = {poll["id"] for poll in governance.list_awaiting_ballot()}
     lines = [f"X-WR-CALNAME:{escape_text(context.require_membership().roster.name)}"]

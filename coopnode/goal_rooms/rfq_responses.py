@@ -113,7 +113,7 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
     matches = exact or [rfq for rfq in rfqs if query and rfq.title.casefold().startswith(query)]
     if not matches:
         raise NotFoundError(
-            f"{catalog.get_member_name(requester_id)} has no open request '{text}'. See `coopnode wanted list`."
+            f"{catalog.get_member_name(requester_id)} has no open request '{text}'. See `coopnode rfq list`."
         )
     if len(matches) > 1:
         raise InvalidInputError(
@@ -122,7 +122,7 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
         )
     if matches[0].kind == shopping_rfqs.HELP_OFFER:
         raise InvalidInputError(
-            f"{catalog.get_member_name(requester_id)} is offering this help. Request it with `coopnode wanted ask`."
+            f"{catalog.get_member_name(requester_id)} is offering this help. Request it with `coopnode rfq ask`."
         )
     return matches[0]
 
@@ -248,9 +248,9 @@ def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqRe
         author = resolve_member(tx, context, text)
         matches = [response for response in responses if response.responder == author]
     if not matches:
-        raise NotFoundError(f"There is no response from '{text}'. See `coopnode wanted answers`.")
+        raise NotFoundError(f"There is no response from '{text}'. See `coopnode rfq responses`.")
     if len(matches) > 1:
-        raise InvalidInputError(f"'{text}' matches several responses. Use an ID from `coopnode wanted answers`.")
+        raise InvalidInputError(f"'{text}' matches several responses. Use an ID from `coopnode rfq responses`.")
     return matches[0]
 
 

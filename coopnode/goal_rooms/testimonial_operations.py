@@ -35,7 +35,7 @@ from coopnode.storage.tables.goal_rooms import ArchivedTestimonialRow
 _MAX_GOAL_BYTES = 500
 MAX_CONFIRMED_HOURS = 100_000
 """Upper limit per testimonial: decades of one person's work."""
-_LIST_COMMAND = "coopnode reference list"
+_LIST_COMMAND = "coopnode testimonial list"
 
 
 # Buyer

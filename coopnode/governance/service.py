@@ -84,7 +84,7 @@ def require_voting_rights(context: NodeContext) -> None:
         from_ms = labels.moment(state.get_voting_start_ms(entry))
         raise NodeError(_("As a new member, you can vote from {moment}. You can already comment.", moment=from_ms))
     if entry.status == DORMANT:
-        raise NodeError("Your membership is dormant due to inactivity. Run `coopnode coop wake` to vote again.")
+        raise NodeError("Your membership is dormant due to inactivity. Run `coopnode coop reactivate` to vote again.")
     raise NodeError("You are a non-voting associate. Ask a member to propose full membership (`--reinstate`).")
 
 

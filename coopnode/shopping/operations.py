@@ -98,7 +98,7 @@ def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[st
 
 
 def _list_not_found(name: str) -> NotFoundError:
-    return NotFoundError(f"List '{name}' does not exist. Run `coopnode list show` to see your lists.")
+    return NotFoundError(f"List '{name}' does not exist. Run `coopnode shopping-list show` to see your lists.")
 
 
 OPERATIONS: tuple[RpcOperation, ...] = ()

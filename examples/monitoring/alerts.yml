@@ -71,7 +71,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: A letter has not been acknowledged for two days.
-          advice: "`coopnode letters` shows for whom it is. Call that member: its node may be off."
+          advice: "`coopnode outbox` shows for whom it is. Call that member: its node may be off."
 
       - alert: OrdersWait
         expr: min_over_time(coopnode_orders_waiting[1d]) > 0

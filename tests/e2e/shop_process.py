@@ -189,7 +189,7 @@ class ShopProcess:
 def create_coop_with_cli(shops: list[ShopProcess]) -> None:
     """Create a co-op on the first node and have the others join by invitation."""
     first, *others = shops
-    first.cli("coop", "found", "Test co-op", "--charter", "fast")
+    first.cli("coop", "create", "Test co-op", "--charter", "fast")
     invitation = first.cli_json("coop", "invite", "--uses", str(max(1, len(others))))["invitation"]
     for shop in others:
         shop.cli("coop", "join", invitation)

@@ -98,19 +98,19 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
 
     epoch = hosted.rpc("status")["own_head"]["epoch"]
     file = tmp_path / "mill.coopnode"
-    code = host.cli_json("host", "pack", "mill", str(file))["code"]
+    code = host.cli_json("host", "export", "mill", str(file))["code"]
     assert "has moved" in host.try_cli("host", "start", "mill").stderr
     with pytest.raises(urllib.error.HTTPError, match="410"):
         browser.open(f"{host.url}/at/mill/")
 
     # Migrate to another host first, then to the seller's own node.
-    imported = other.cli_json("host", "unpack", str(file), "pottery", "--code", code)
+    imported = other.cli_json("host", "import", str(file), "pottery", "--code", code)
     assert imported["member"] == tenant["member"]
     hosted = ShopProcess(other.home / "hosted" / "pottery")
     wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the seller to resume on the new host")
     assert browser.open(imported["url"]), "the new host does not serve the admin pages"
     file = tmp_path / "pottery.coopnode"
-    code = other.cli_json("host", "pack", "pottery", str(file))["code"]
+    code = other.cli_json("host", "export", "pottery", str(file))["code"]
 
     self_hosted = ShopProcess(tmp_path / "own")
     self_hosted.cli("init", "--from", str(file), "--code", code, "--port", "0")

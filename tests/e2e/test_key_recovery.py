@@ -23,10 +23,10 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
 
     new = ShopProcess.create(tmp_path, "new")
     try:
-        recovery = new.cli_json("key", "regain", others[0].rpc("coop.invite")["invitation"], "Anna")
+        recovery = new.cli_json("key", "recover", others[0].rpc("coop.invite")["invitation"], "Anna")
         assert recovery["member"] == member
         new.start()
-        result = new.try_cli("key", "regain", "coopnode:", "Anna")
+        result = new.try_cli("key", "recover", "coopnode:", "Anna")
         assert "Stop it first" in result.stderr
         poll = others[0].cli_json("vote", "propose", "New key for Anna", "--rekey", recovery["line"], "--closes", "5s")[
             "id"

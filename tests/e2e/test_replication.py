@@ -101,7 +101,7 @@ def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> 
 
 def test_sync_resumes_after_kill(start_shop: StartShop, tmp_path: Path) -> None:
     author = start_shop("ash")
-    author.cli("coop", "found", "Test co-op", "--charter", "fast")
+    author.cli("coop", "create", "Test co-op", "--charter", "fast")
     author.cli("stock", "import", str(write_stock_csv(tmp_path / "large.csv", 60_000)))
     invitation = author.cli_json("coop", "invite")["invitation"]
     follower = start_shop("birch")
@@ -195,7 +195,7 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
 
 def test_join_rejects_truncated_invitation_and_second_join(start_shop: StartShop) -> None:
     first, second = start_shop("ash"), start_shop("birch")
-    first.cli("coop", "found", "One")
+    first.cli("coop", "create", "One")
     invitation = first.cli_json("coop", "invite")["invitation"]
     damaged = second.try_cli("coop", "join", invitation[:-12])
     assert damaged.returncode == 1

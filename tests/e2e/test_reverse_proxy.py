@@ -208,7 +208,7 @@ def test_gossip_passes_through_proxy(reverse_proxy: ReverseProxy) -> None:
 
 
 def test_storefront_is_served_on_its_own_domain(reverse_proxy: ReverseProxy) -> None:
-    reverse_proxy.shops[0].cli("shop", "open", "Corner", "--text", "Everything for bakers")
+    reverse_proxy.shops[0].cli("storefront", "set", "Corner", "--text", "Everything for bakers")
     status, storefront_page = reverse_proxy.request("/", HOSTNAMES[1])
     assert (status, "Everything for bakers" in storefront_page) == (200, True)
     status, page = reverse_proxy.request("/")

@@ -12,7 +12,7 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 
 
 @click.group()
-@with_examples("coopnode brand list", "coopnode brand allow 'Valley Bread' 'The Mill' --until 2027-12-31")
+@with_examples("coopnode brand list", "coopnode brand grant 'Valley Bread' 'The Mill' --until 2027-12-31")
 def brand() -> None:
     """List co-op brands, or manage them as an elected steward."""
 
@@ -62,7 +62,7 @@ def remove_brand(state: CliContext, name: str, *, as_json: bool) -> None:
     _print_result(state.call_and_broadcast("brand.remove", brand=name), f"Removed '{name}'.", as_json=as_json)
 
 
-@brand.command("allow")
+@brand.command("grant")
 @click.argument("name")
 @click.argument("member")
 @click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
@@ -70,7 +70,7 @@ def remove_brand(state: CliContext, name: str, *, as_json: bool) -> None:
 @click.option("--sku", "skus", multiple=True, help="Limit to this product. Repeatable.")
 @click.option("--until", default="", help="Last valid day, such as 2027-12-31.")
 @json_option
-@with_examples("coopnode brand allow 'Valley Bread' 'The Mill' --category 'Food > Bread' --until 2027-12-31")
+@with_examples("coopnode brand grant 'Valley Bread' 'The Mill' --category 'Food > Bread' --until 2027-12-31")
 @pass_state
 def grant_brand_license(state: CliContext, /, name: str, member: str, *, as_json: bool, **said: Any) -> None:
     """License the brand NAME to MEMBER."""
@@ -78,11 +78,11 @@ def grant_brand_license(state: CliContext, /, name: str, member: str, *, as_json
     _print_result(response, f"Licensed '{name}' to {member}.", as_json=as_json)
 
 
-@brand.command("forbid")
+@brand.command("revoke")
 @click.argument("name")
 @click.argument("member")
 @json_option
-@with_examples("coopnode brand forbid 'Valley Bread' 'The Mill'")
+@with_examples("coopnode brand revoke 'Valley Bread' 'The Mill'")
 @pass_state
 def revoke_brand_license(state: CliContext, name: str, member: str, *, as_json: bool) -> None:
     """Revoke MEMBER's license for the brand NAME."""

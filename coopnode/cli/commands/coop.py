@@ -19,13 +19,13 @@ CHARTERS = {
 
 
 @click.group()
-@with_examples("coopnode coop found 'Valley Traders'", "coopnode coop join coopnode:...")
+@with_examples("coopnode coop create 'Valley Traders'", "coopnode coop join coopnode:...")
 def coop() -> None:
     """Create, join and manage your co-op."""
 
 
 @coop.command(
-    "found", epilog="\b\nCharters:\n" + "\n".join(f"  {name:12}  {about}" for name, about in CHARTERS.items())
+    "create", epilog="\b\nCharters:\n" + "\n".join(f"  {name:12}  {about}" for name, about in CHARTERS.items())
 )
 @click.argument("name")
 @click.option(
@@ -36,7 +36,7 @@ def coop() -> None:
     help="Initial decision rules; see below.",
 )
 @json_option
-@with_examples("coopnode coop found 'Valley Traders'", "coopnode coop found 'Green Valley' --charter food")
+@with_examples("coopnode coop create 'Valley Traders'", "coopnode coop create 'Green Valley' --charter food")
 @pass_state
 def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) -> None:
     """Create the co-op NAME with you as its first member.

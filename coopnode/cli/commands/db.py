@@ -1,4 +1,4 @@
-"""The `coopnode store` commands: database migration."""
+"""The `coopnode db` commands: database migration."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ SQLITE, POSTGRES = "sqlite", "postgres"
 _POSTGRES_SCHEMES = ("postgresql://", "postgres://")
 
 
-@click.group("store")
-@with_examples("coopnode store migrate postgresql://coopnode@db.example/hub")
+@click.group("db")
+@with_examples("coopnode db migrate postgresql://coopnode@db.example/hub")
 def db() -> None:
     """Move the database between SQLite and PostgreSQL."""
 
@@ -28,7 +28,7 @@ def db() -> None:
 @click.argument("to", nargs=-1, required=True, metavar="[FROM] TO")
 @click.option("--replace", is_flag=True, help="Discard existing node data in the target database.")
 @json_option
-@with_examples("coopnode store migrate postgresql://coopnode@db.example/hub", "coopnode store migrate postgres sqlite")
+@with_examples("coopnode db migrate postgresql://coopnode@db.example/hub", "coopnode db migrate postgres sqlite")
 @pass_state
 def migrate(state: CliContext, *, to: tuple[str, ...], replace: bool, as_json: bool) -> None:
     """Copy the database to TO, verify it and switch to it.

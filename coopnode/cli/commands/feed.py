@@ -226,10 +226,10 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
     output.print_line(f"{output.pluralize(len(rows), 'run')}.")
 
 
-@feed.command("push")
+@feed.command("webhook")
 @click.argument("name")
 @json_option
-@with_examples("coopnode feed push shop")
+@with_examples("coopnode feed webhook shop")
 @pass_state
 def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
     """Show the webhook URL that triggers an immediate run."""

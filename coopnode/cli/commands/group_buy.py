@@ -1,4 +1,4 @@
-"""The `coopnode pool` commands: group buys."""
+"""The `coopnode group-buy` commands: group buys."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
 
-@click.group("pool")
-@with_examples("coopnode pool list", "coopnode pool join olive 6")
+@click.group("group-buy")
+@with_examples("coopnode group-buy list", "coopnode group-buy join olive 6")
 def group_buy() -> None:
     """Split a bulk purchase with other members (group buy)."""
 
@@ -31,7 +31,7 @@ def group_buy() -> None:
 @click.option("--where", default="", help="Pickup location. Default: your address.")
 @click.option("--text", default="", help="Description.")
 @json_option
-@with_examples("coopnode pool open 'Anna Mill' oil --title 'Olive oil, bottle' --pieces 12 --least 2 --own 4")
+@with_examples("coopnode group-buy open 'Anna Mill' oil --title 'Olive oil, bottle' --pieces 12 --least 2 --own 4")
 @pass_state
 def open_group_buy(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
     """Start a group buy for the product SKU of MEMBER.
@@ -49,7 +49,7 @@ def open_group_buy(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
 
 @group_buy.command("list")
 @json_option
-@with_examples("coopnode pool list")
+@with_examples("coopnode group-buy list")
 @pass_state
 def list_group_buys(state: CliContext, *, as_json: bool) -> None:
     """List all group buys."""
@@ -78,7 +78,7 @@ def list_group_buys(state: CliContext, *, as_json: bool) -> None:
 @group_buy.command("show")
 @click.argument("pool")
 @json_option
-@with_examples("coopnode pool show olive")
+@with_examples("coopnode group-buy show olive")
 @pass_state
 def show_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
     """Show the group buy POOL, given by a name prefix.
@@ -110,7 +110,7 @@ def show_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
 @click.argument("pool")
 @click.argument("pieces", type=click.IntRange(1))
 @json_option
-@with_examples("coopnode pool join olive 6")
+@with_examples("coopnode group-buy join olive 6")
 @pass_state
 def join_group_buy(state: CliContext, pool: str, pieces: int, *, as_json: bool) -> None:
     """Commit to PIECES of the group buy POOL.
@@ -127,7 +127,7 @@ def join_group_buy(state: CliContext, pool: str, pieces: int, *, as_json: bool) 
 @group_buy.command("leave")
 @click.argument("pool")
 @json_option
-@with_examples("coopnode pool leave olive")
+@with_examples("coopnode group-buy leave olive")
 @pass_state
 def leave_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
     """Leave the group buy POOL, if it is open and allows it."""
@@ -142,7 +142,7 @@ def leave_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
 @click.argument("pool")
 @click.option("--off", is_flag=True, help="Cancel the group buy without ordering.")
 @json_option
-@with_examples("coopnode pool close olive", "coopnode pool close olive --off")
+@with_examples("coopnode group-buy close olive", "coopnode group-buy close olive --off")
 @pass_state
 def close_group_buy(state: CliContext, pool: str, *, off: bool, as_json: bool) -> None:
     """Close your group buy POOL early and place the order."""

@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError
 
 
 @click.group()
-@with_examples("coopnode guide list", "coopnode guide write opening-a-shop.md")
+@with_examples("coopnode guide list", "coopnode guide set opening-a-shop.md")
 def guide() -> None:
     """Read co-op guides, or write them as an elected editor."""
 
@@ -75,7 +75,7 @@ def show_guide(state: CliContext, name: str, language: str, number: int | None, 
     )
 
 
-@guide.command("write")
+@guide.command("set")
 @click.argument("file", type=click.Path(path_type=Path, allow_dash=True))
 @click.option("--title", default="", help="Title. Default: the first line, if it starts with #.")
 @click.option("--name", default="", help="URL slug. Default: the file name.")
@@ -83,7 +83,7 @@ def show_guide(state: CliContext, name: str, language: str, number: int | None, 
 @click.option("--note", default="", help="Summary of the changes in this version.")
 @click.option("--for-members", is_flag=True, help="Hide the guide from guests.")
 @json_option
-@with_examples("coopnode guide write opening-a-shop.md --note 'new prices for boxes'")
+@with_examples("coopnode guide set opening-a-shop.md --note 'new prices for boxes'")
 @pass_state
 def write_guide(
     state: CliContext,

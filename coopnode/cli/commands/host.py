@@ -213,16 +213,16 @@ def stop_tenant(state: CliContext, seller: str, *, as_json: bool) -> None:
     )
 
 
-@host.command("pack")
+@host.command("export")
 @click.argument("seller")
 @click.argument("file", type=_FILE_TYPE)
 @json_option
-@with_examples("coopnode host pack mill mill.coopnode")
+@with_examples("coopnode host export mill mill.coopnode")
 @pass_state
 def export_tenant(state: CliContext, seller: str, file: Path, *, as_json: bool) -> None:
     """Export a seller's node to FILE and retire it here.
 
-    The seller imports it with `coopnode init --from FILE`, or another host with `coopnode host unpack`.
+    The seller imports it with `coopnode init --from FILE`, or another host with `coopnode host import`.
     """
     from coopnode.common.environment import Environment
     from coopnode.node.hosting import archive
@@ -256,14 +256,14 @@ def export_tenant(state: CliContext, seller: str, file: Path, *, as_json: bool) 
     output.print_line(f"Once the node runs elsewhere, delete the remaining data with `coopnode host remove {seller}`.")
 
 
-@host.command("unpack")
+@host.command("import")
 @click.argument("file", type=_FILE_TYPE)
 @click.argument("seller")
 @click.option("--code", help="Code that decrypts the file. Prompted for if omitted.")
 @listings_option
 @disk_option
 @json_option
-@with_examples("coopnode host unpack mill.coopnode mill")
+@with_examples("coopnode host import mill.coopnode mill")
 @pass_state
 def import_tenant(
     state: CliContext,
@@ -322,7 +322,7 @@ def remove_tenant(state: CliContext, seller: str, *, for_good: bool, as_json: bo
     tenant = tenants.get(seller)
     if tenant.status is not TenantStatus.MOVED and not for_good:
         raise InvalidInputError(
-            f"'{seller}' has not moved, so their keys exist only here. Export them with `coopnode host pack "
+            f"'{seller}' has not moved, so their keys exist only here. Export them with `coopnode host export "
             f"{seller} FILE`, or use --for-good to delete them anyway."
         )
     if tenant.status is not TenantStatus.MOVED:

@@ -92,7 +92,7 @@ def init(
     print_recovery_key(identity["recovery"], sheet)
     if not sealed:
         output.print_line("The keys are unencrypted. Run `coopnode key protect` to encrypt them with a passphrase.")
-    output.print_line("Next: `coopnode coop found NAME`, or `coopnode coop join INVITATION`.")
+    output.print_line("Next: `coopnode coop create NAME`, or `coopnode coop join INVITATION`.")
 
 
 def print_recovery_key(key: str, sheet: Path | None = None) -> None:
@@ -105,7 +105,7 @@ def print_recovery_key(key: str, sheet: Path | None = None) -> None:
     output.print_line("Write it down and keep it somewhere safe. You need it if this node's keys are stolen:")
     output.print_line("`coopnode key rotate --recovery` uses it to replace them.")
     if sheet is None:
-        output.print_line("Run `coopnode key sheet recovery.html` to create a printable recovery sheet.")
+        output.print_line("Run `coopnode key recovery-sheet recovery.html` to create a printable recovery sheet.")
     else:
         output.print_line(f"It was also written to {sheet}. Print that file, then delete it.")
 

@@ -1,4 +1,4 @@
-"""The `coopnode papers` commands: invoice settings."""
+"""The `coopnode invoice settings` commands: invoice settings."""
 
 from __future__ import annotations
 
@@ -26,8 +26,17 @@ _FIELD_LABELS = {
 }
 
 
-@click.group("papers")
-@with_examples("coopnode papers set --vat-id DE136695976 --iban 'DE89 3704 0044 0532 0130 00'", "coopnode papers show")
+@click.group("invoice")
+@with_examples("coopnode invoice settings show")
+def invoice() -> None:
+    """Manage your invoice settings and payment details."""
+
+
+@invoice.group("settings")
+@with_examples(
+    "coopnode invoice settings set --vat-id DE136695976 --iban 'DE89 3704 0044 0532 0130 00'",
+    "coopnode invoice settings show",
+)
 def invoice_settings() -> None:
     """Manage your invoice settings and payment details."""
 
@@ -61,7 +70,7 @@ def invoice_settings() -> None:
 @click.option("--prefix", help="Invoice number prefix, such as C-.")
 @click.option("--automatic/--by-hand", default=None, help="Issue invoices automatically on shipment.")
 @json_option
-@with_examples("coopnode papers set --days 30 --automatic", "coopnode papers set --bic ''")
+@with_examples("coopnode invoice settings set --days 30 --automatic", "coopnode invoice settings set --bic ''")
 @pass_state
 def set_invoice_settings(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
     """Update the settings for future invoices.
@@ -75,7 +84,7 @@ def set_invoice_settings(state: CliContext, /, *, as_json: bool, **said: Any) ->
 
 @invoice_settings.command("show")
 @json_option
-@with_examples("coopnode papers show")
+@with_examples("coopnode invoice settings show")
 @pass_state
 def show_invoice_settings(state: CliContext, *, as_json: bool) -> None:
     """Show your invoice settings."""

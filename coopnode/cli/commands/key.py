@@ -34,7 +34,9 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None, as_json
     """
     state.data_dir.check_exists()
     if sheet is not None and not recovery:
-        raise InvalidInputError("Your recovery key does not change. Use `coopnode key sheet FILE` to print it.")
+        raise InvalidInputError(
+            "Your recovery key does not change. Use `coopnode key recovery-sheet FILE` to print it."
+        )
     check_sheet_path(sheet)
     key_passphrase = get_key_passphrase(state.data_dir)
     recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True)) if recovery else None
@@ -91,10 +93,10 @@ def _change_passphrase(state: CliContext, current: str | None, new: str | None, 
         output.print_line("The keys are now unencrypted. Anyone who can read this disk can act as you.")
 
 
-@key.command("sheet")
+@key.command("recovery-sheet")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @json_option
-@with_examples("coopnode key sheet recovery.html")
+@with_examples("coopnode key recovery-sheet recovery.html")
 @pass_state
 def create_recovery_sheet(state: CliContext, *, file: Path, as_json: bool) -> None:
     """Write a printable recovery sheet to FILE.
@@ -141,7 +143,7 @@ KEY_STATE_MESSAGES = {
     "replaced": (
         "The co-op has a different key on record for this member. If you rotated it on another machine, copy "
         "the key file from there. If you restored an older backup, run `coopnode key rotate`. If the key is "
-        "lost, run `coopnode key regain` in a new data directory."
+        "lost, run `coopnode key recover` in a new data directory."
     ),
 }
 """Explanation of each key state."""
@@ -160,15 +162,15 @@ def _print_rekey_instructions(response: dict[str, Any]) -> None:
     )
 
 
-@key.command("regain")
+@key.command("recover")
 @click.argument("invitation")
 @click.argument("member")
 @click.option("--recovery", is_flag=True, help="Use the recovery key, so that no vote is needed. Prompts for it.")
 @sheet_option
 @json_option
 @with_examples(
-    "coopnode key regain coopnode:... 'Mill Street Bakery' --recovery",
-    "coopnode key regain coopnode:... 'Mill Street Bakery'",
+    "coopnode key recover coopnode:... 'Mill Street Bakery' --recovery",
+    "coopnode key recover coopnode:... 'Mill Street Bakery'",
 )
 @pass_state
 def recover_identity(

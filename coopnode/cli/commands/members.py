@@ -111,10 +111,10 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
         name = pending[0]["member"][:SHORT_ID_LENGTH]
         output.print_line(f"Members are admitted by vote: coopnode vote propose 'Admit ...' --admit {name}")
     if any(entry["unmet"] for entry in pending):
-        output.print_line("To attest: coopnode coop vouch ID CRITERION --until 1y")
+        output.print_line("To attest: coopnode coop attest ID CRITERION --until 1y")
 
 
-@click.command("vouch")
+@click.command("attest")
 @click.argument("member")
 @click.argument("criterion")
 @click.option(
@@ -122,7 +122,7 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
 )
 @click.option("--why", default="", help="Supporting details, visible to everyone.")
 @json_option
-@with_examples("coopnode coop vouch 'Mill Street Bakery' local --until 1y")
+@with_examples("coopnode coop attest 'Mill Street Bakery' local --until 1y")
 @pass_state
 def attest_member(state: CliContext, member: str, criterion: str, until: str, why: str, *, as_json: bool) -> None:
     """Attest that a member or applicant meets a CRITERION.
@@ -160,9 +160,9 @@ def leave_coop(state: CliContext, why: str, *, yes: bool, as_json: bool) -> None
     output.print_line(f"You will leave '{name}' with the next block. Keep the node running until then.")
 
 
-@click.command("wake")
+@click.command("reactivate")
 @json_option
-@with_examples("coopnode coop wake")
+@with_examples("coopnode coop reactivate")
 @pass_state
 def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
     """Reactivate your dormant membership."""

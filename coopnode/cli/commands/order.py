@@ -1,4 +1,4 @@
-"""The `coopnode order` commands for viewing and placing orders, and `coopnode letters`.
+"""The `coopnode order` commands for viewing and placing orders, and `coopnode outbox`.
 
 Commands that add events to an existing order are in `order_actions`.
 """
@@ -84,9 +84,9 @@ def show_order(state: CliContext, name: str, *, as_json: bool) -> None:
         print_order(response)
 
 
-@order.command("pick")
+@order.command("pick-list")
 @json_option
-@with_examples("coopnode order pick")
+@with_examples("coopnode order pick-list")
 @pass_state
 def show_pick_list(state: CliContext, *, as_json: bool) -> None:
     """Show the pick list for all accepted orders."""
@@ -149,9 +149,9 @@ def save_document(state: CliContext, name: str, kind: str, *, number: str, file:
         output.print_line(f"Written to {path}.")
 
 
-@click.command("letters")
+@click.command("outbox")
 @json_option
-@with_examples("coopnode letters")
+@with_examples("coopnode outbox")
 @pass_state
 def show_outbox(state: CliContext, *, as_json: bool) -> None:
     """Show undelivered messages, which are being retried."""

@@ -19,7 +19,7 @@ _EVENTS_WITH_AMOUNTS = frozenset({"accept", "bill", "credit", "order", "paid", "
 
 
 @click.group()
-@with_examples("coopnode order list", "coopnode order accept 7c1f", "coopnode order send 2027-00012 --carrier DHL")
+@with_examples("coopnode order list", "coopnode order accept 7c1f", "coopnode order ship 2027-00012 --carrier DHL")
 def order() -> None:
     """Manage orders. ORDER is an order number or ID prefix."""
 
@@ -61,18 +61,18 @@ def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: 
     _submit_event(state, name, "accept", SELLER, as_json=as_json, lines=lines, quantity_key="ordered", text=text)
 
 
-@order.command("refuse")
+@order.command("reject")
 @_order_argument
 @click.option("--why", required=True, help="Reason shown to the buyer.")
 @json_option
-@with_examples("coopnode order refuse 7c1f --why 'We are closed this week.'")
+@with_examples("coopnode order reject 7c1f --why 'We are closed this week.'")
 @pass_state
 def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> None:
     """Reject an order."""
     _submit_event(state, name, "refuse", SELLER, as_json=as_json, why=why)
 
 
-@order.command("send")
+@order.command("ship")
 @_order_argument
 @_lines_option
 @click.option("--carrier", help="Name of the carrier.")
@@ -81,7 +81,7 @@ def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> No
 @_text_option
 @json_option
 @with_examples(
-    "coopnode order send 2027-00012 --carrier DHL --track 0034043", "coopnode order send 2027-00012 --line salt"
+    "coopnode order ship 2027-00012 --carrier DHL --track 0034043", "coopnode order ship 2027-00012 --line salt"
 )
 @pass_state
 def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **said: Any) -> None:
@@ -106,23 +106,23 @@ def mark_ready(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_js
     )
 
 
-@order.command("take-back")
+@order.command("receive-return")
 @_order_argument
 @_lines_option
 @_text_option
 @json_option
-@with_examples("coopnode order take-back 2027-00012")
+@with_examples("coopnode order receive-return 2027-00012")
 @pass_state
 def receive_return(state: CliContext, name: str, *, lines: tuple[str, ...], text: str | None, as_json: bool) -> None:
     """Receive returned items and restock them."""
     _submit_event(state, name, "take_back", SELLER, as_json=as_json, lines=lines, quantity_key="returned", text=text)
 
 
-@order.command("paid")
+@order.command("confirm-payment")
 @_order_argument
 @_payment_options
 @json_option
-@with_examples("coopnode order paid 2027-00012 --amount 12.50")
+@with_examples("coopnode order confirm-payment 2027-00012 --amount 12.50")
 @pass_state
 def confirm_payment(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
     """Confirm the buyer's payment."""
@@ -232,11 +232,11 @@ def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], why:
     )
 
 
-@order.command("pay")
+@order.command("report-payment")
 @_order_argument
 @_payment_options
 @json_option
-@with_examples("coopnode order pay 2027-00012 --how 'bank transfer'")
+@with_examples("coopnode order report-payment 2027-00012 --how 'bank transfer'")
 @pass_state
 def report_payment(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
     """Report a payment. This does not transfer any money."""
@@ -254,11 +254,11 @@ def open_dispute(state: CliContext, name: str, text: str, *, as_json: bool) -> N
     _submit_event(state, name, "dispute", BUYER, as_json=as_json, text=text)
 
 
-@order.command("settle")
+@order.command("close-dispute")
 @_order_argument
 @_text_option
 @json_option
-@with_examples("coopnode order settle 2027-00012")
+@with_examples("coopnode order close-dispute 2027-00012")
 @pass_state
 def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bool) -> None:
     """Close a dispute and withdraw pending returns."""
@@ -280,11 +280,11 @@ def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], why: s
     _submit_event(state, name, "cancel", "", as_json=as_json, lines=lines, quantity_key="open", why=why)
 
 
-@order.command("say")
+@order.command("comment")
 @_order_argument
 @click.argument("text")
 @json_option
-@with_examples("coopnode order say 2027-00012 'Ready tomorrow at nine.'")
+@with_examples("coopnode order comment 2027-00012 'Ready tomorrow at nine.'")
 @pass_state
 def add_comment(state: CliContext, name: str, text: str, *, as_json: bool) -> None:
     """Send a message to the other party."""

@@ -1,4 +1,4 @@
-"""The `coopnode tour` commands: pickup routes for consolidated delivery."""
+"""The `coopnode pickup-route` commands: pickup routes for consolidated delivery."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ from coopnode.common.errors import InvalidInputError
 THOUSAND = 1_000
 
 
-@click.group("tour")
-@with_examples("coopnode tour set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50", "coopnode tour list")
+@click.group("pickup-route")
+@with_examples(
+    "coopnode pickup-route set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50", "coopnode pickup-route list"
+)
 def pickup_route() -> None:
     """Offer consolidated delivery from several sellers."""
 
@@ -29,7 +31,9 @@ def pickup_route() -> None:
 @click.option("--most-kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
 @click.option("--tax", type=click.FloatRange(0, 100), help="Tax rate included in the fees, in percent.")
 @json_option
-@with_examples("coopnode tour set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50 --within 8 --most-kg 80 --tax 19")
+@with_examples(
+    "coopnode pickup-route set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50 --within 8 --most-kg 80 --tax 19"
+)
 @pass_state
 def set_pickup_route(
     state: CliContext,
@@ -71,7 +75,7 @@ def set_pickup_route(
 
 @pickup_route.command("list")
 @json_option
-@with_examples("coopnode tour list")
+@with_examples("coopnode pickup-route list")
 @pass_state
 def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
     """List your pickup routes."""
@@ -84,14 +88,14 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
             ("name", ">a tour", ">a stop", ">a km", "range", "load"), map(_format_row, response["tours"])
         )
     else:
-        output.print_line("No pickup routes yet. Add one with `coopnode tour set`.")
+        output.print_line("No pickup routes yet. Add one with `coopnode pickup-route set`.")
     output.print_publishing_status(response)
 
 
 @pickup_route.command("remove")
 @click.argument("name")
 @json_option
-@with_examples("coopnode tour remove 'cargo bike'")
+@with_examples("coopnode pickup-route remove 'cargo bike'")
 @pass_state
 def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a pickup route."""

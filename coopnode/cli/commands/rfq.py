@@ -1,4 +1,4 @@
-"""The `coopnode wanted` commands: requests for quotation (RFQs) and responses."""
+"""The `coopnode rfq` commands: requests for quotation (RFQs) and responses."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 SHORT_ID_LENGTH = 12
 
 
-@click.group("wanted")
-@with_examples("coopnode wanted add '200 kg rye' --text 'organic, from this year'", "coopnode wanted list")
+@click.group("rfq")
+@with_examples("coopnode rfq add '200 kg rye' --text 'organic, from this year'", "coopnode rfq list")
 def rfq() -> None:
     """Post and respond to requests for quotation."""
 
@@ -32,9 +32,9 @@ def rfq() -> None:
 )
 @json_option
 @with_examples(
-    "coopnode wanted add '200 kg rye'",
-    "coopnode wanted add 'less energy' --purpose 'Halve the bill of our ovens' --budget '12000 EUR' --where Basel",
-    "coopnode wanted add 'setting up a node' --kind offer",
+    "coopnode rfq add '200 kg rye'",
+    "coopnode rfq add 'less energy' --purpose 'Halve the bill of our ovens' --budget '12000 EUR' --where Basel",
+    "coopnode rfq add 'setting up a node' --kind offer",
 )
 @pass_state
 def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: bool, **said: Any) -> None:
@@ -46,7 +46,7 @@ def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: b
 @rfq.command("remove")
 @click.argument("what")
 @json_option
-@with_examples("coopnode wanted remove rye")
+@with_examples("coopnode rfq remove rye")
 @pass_state
 def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
     """Withdraw a request."""
@@ -56,7 +56,7 @@ def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
 
 @rfq.command("list")
 @json_option
-@with_examples("coopnode wanted list")
+@with_examples("coopnode rfq list")
 @pass_state
 def list_requests(state: CliContext, *, as_json: bool) -> None:
     """List all members' requests."""
@@ -87,7 +87,7 @@ def _format_author(entry: dict[str, Any]) -> tuple[str, str]:
     return entry["member_name"], output.format_age(entry["age_s"])
 
 
-@rfq.command("answer")
+@rfq.command("respond")
 @click.argument("member")
 @click.argument("what")
 @click.option("--text", required=True, help="Your message.")
@@ -101,8 +101,8 @@ def _format_author(entry: dict[str, Any]) -> tuple[str, str]:
 @click.option("--sku", "goods", multiple=True, help="One of your products that fits the request. Repeatable.")
 @json_option
 @with_examples(
-    "coopnode wanted answer bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
-    "coopnode wanted answer mill rye --text 'From Monday on.' --sku rye-25kg",
+    "coopnode rfq respond bakery 'less energy' --text 'Let us look at your ovens first.' --kind goal",
+    "coopnode rfq respond mill rye --text 'From Monday on.' --sku rye-25kg",
 )
 @pass_state
 def respond_to_request(
@@ -116,9 +116,9 @@ def respond_to_request(
         output.print_line(f"Response sent to {response['member_name']}: {response['title']}")
 
 
-@rfq.command("answers")
+@rfq.command("responses")
 @json_option
-@with_examples("coopnode wanted answers")
+@with_examples("coopnode rfq responses")
 @pass_state
 def list_responses(state: CliContext, *, as_json: bool) -> None:
     """List the responses you have received and sent."""
@@ -146,7 +146,7 @@ def list_responses(state: CliContext, *, as_json: bool) -> None:
 @click.argument("answers", nargs=-1, required=True)
 @click.option("--title", default="", help="Title of the room. Default: that of your request.")
 @json_option
-@with_examples("coopnode wanted meet solar", "coopnode wanted meet 7c1f9a02 heat --title 'Less energy'")
+@with_examples("coopnode rfq meet solar", "coopnode rfq meet 7c1f9a02 heat --title 'Less energy'")
 @pass_state
 def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title: str, *, as_json: bool) -> None:
     """Open a goal room with the authors of ANSWERS.
@@ -164,7 +164,7 @@ def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title
 @click.option("--budget", default="", help="Budget, such as '1200 EUR'.")
 @click.option("--apart", is_flag=True, help="Open one room per member, so they cannot see each other's offers.")
 @json_option
-@with_examples("coopnode wanted ask 'Less energy' solar heat --goal 'Halve the bill' --apart")
+@with_examples("coopnode rfq ask 'Less energy' solar heat --goal 'Halve the bill' --apart")
 @pass_state
 def send_private_request(
     state: CliContext,

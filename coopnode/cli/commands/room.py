@@ -113,12 +113,12 @@ def show_room(state: CliContext, room: str, talk: int, *, as_json: bool) -> None
     RoomPrinter(response).print(talk)
 
 
-@room.command("say")
+@room.command("comment")
 @click.argument("room")
 @click.argument("text")
 @click.option("--about", metavar="KEY", help="Key or key prefix of the related task, promise, scenario or other item.")
 @json_option
-@with_examples("coopnode room say energy 'The meter is behind the oven.'")
+@with_examples("coopnode room comment energy 'The meter is behind the oven.'")
 @pass_state
 def post_message(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
     """Post TEXT to everyone in ROOM."""

@@ -38,7 +38,7 @@ def link_order(state: CliContext, room: str, order: str, task: str, *, as_json: 
 @click.command("needs")
 @click.argument("room")
 @json_option
-@with_examples("coopnode room needs energy", "coopnode room needs energy | coopnode list keep panels -")
+@with_examples("coopnode room needs energy", "coopnode room needs energy | coopnode shopping-list keep panels -")
 @pass_state
 def print_needs(state: CliContext, room: str, *, as_json: bool) -> None:
     """Print a shopping list of what ROOM's open tasks still need."""
@@ -78,10 +78,10 @@ def export_room(state: CliContext, room: str, file: str, form: str) -> None:
         output.print_note(f"Exported the room to {file}.")
 
 
-@click.command("dates")
+@click.command("calendar")
 @click.option("--renew", is_flag=True, help="Generate a new URL and invalidate the old one.")
 @json_option
-@with_examples("coopnode room dates", "coopnode room dates --renew")
+@with_examples("coopnode room calendar", "coopnode room calendar --renew")
 @pass_state
 def print_calendar_url(state: CliContext, *, renew: bool, as_json: bool) -> None:
     """Print your private calendar URL for votes and due dates.

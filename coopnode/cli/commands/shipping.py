@@ -1,4 +1,4 @@
-"""The `coopnode delivery` commands: shipping methods and rates."""
+"""The `coopnode shipping` commands: shipping methods and rates."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from coopnode.common.errors import InvalidInputError
 METERS_PER_KM = 1_000
 
 
-@click.group("delivery")
-@with_examples("coopnode delivery set parcel --fee 5.90 --free-from 60", "coopnode delivery list")
+@click.group("shipping")
+@with_examples("coopnode shipping set parcel --fee 5.90 --free-from 60", "coopnode shipping list")
 def shipping() -> None:
     """Manage shipping methods and rates."""
 
@@ -30,8 +30,8 @@ def shipping() -> None:
 @click.option("--days", help="Delivery time in days, such as 2 or 1-3.")
 @json_option
 @with_examples(
-    "coopnode delivery set 'cargo bike' --fee 3 --minimum 15 --within 8 --days 0-1",
-    "coopnode delivery set parcel --fee 5.90 --free-from 60 --country DE --country AT",
+    "coopnode shipping set 'cargo bike' --fee 3 --minimum 15 --within 8 --days 0-1",
+    "coopnode shipping set parcel --fee 5.90 --free-from 60 --country DE --country AT",
 )
 @pass_state
 def set_shipping_method(
@@ -70,7 +70,7 @@ def set_shipping_method(
 
 @shipping.command("list")
 @json_option
-@with_examples("coopnode delivery list")
+@with_examples("coopnode shipping list")
 @pass_state
 def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
     """List your shipping methods."""
@@ -83,14 +83,14 @@ def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
             ("way", ">fee", ">free from", ">minimum order", "destinations", "days"), map(_format_row, response["ways"])
         )
     else:
-        output.print_line("No shipping methods yet. Add one with `coopnode delivery set`.")
+        output.print_line("No shipping methods yet. Add one with `coopnode shipping set`.")
     output.print_publishing_status(response)
 
 
 @shipping.command("remove")
 @click.argument("name")
 @json_option
-@with_examples("coopnode delivery remove parcel")
+@with_examples("coopnode shipping remove parcel")
 @pass_state
 def remove_shipping_method(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a shipping method."""

@@ -1,4 +1,4 @@
-"""The `coopnode list` commands: shopping lists, matching and route planning."""
+"""The `coopnode shopping-list` commands: shopping lists, matching and route planning."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ from coopnode.common.errors import InvalidInputError
 MODES = ("best", "cheapest", "shortest", "fewest_stops", "delivered")
 
 
-@click.group("list")
-@with_examples("coopnode list match shopping.txt", "coopnode list plan shopping.txt --from 47.05,8.30")
+@click.group("shopping-list")
+@with_examples(
+    "coopnode shopping-list match shopping.txt", "coopnode shopping-list plan shopping.txt --from 47.05,8.30"
+)
 def shopping_list() -> None:
     """Match a shopping list to sellers and plan a route."""
 
@@ -25,7 +27,7 @@ def shopping_list() -> None:
 @click.argument("name")
 @click.argument("file")
 @json_option
-@with_examples("coopnode list add saturday shopping.txt", "coopnode list add saturday -")
+@with_examples("coopnode shopping-list add saturday shopping.txt", "coopnode shopping-list add saturday -")
 @pass_state
 def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None:
     """Save the list in FILE (- for stdin) under NAME."""
@@ -39,7 +41,7 @@ def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None
 @shopping_list.command("remove")
 @click.argument("name")
 @json_option
-@with_examples("coopnode list remove saturday")
+@with_examples("coopnode shopping-list remove saturday")
 @pass_state
 def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a saved list."""
@@ -53,7 +55,7 @@ def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
 @shopping_list.command("show")
 @click.argument("name", required=False)
 @json_option
-@with_examples("coopnode list show", "coopnode list show saturday")
+@with_examples("coopnode shopping-list show", "coopnode shopping-list show saturday")
 @pass_state
 def show_lists(state: CliContext, name: str | None, *, as_json: bool) -> None:
     """Show your saved lists, or the contents of one."""
@@ -67,7 +69,7 @@ def show_lists(state: CliContext, name: str | None, *, as_json: bool) -> None:
             ("list", "changed"), [(item["name"], output.format_time(item["changed_ms"])) for item in response["lists"]]
         )
     else:
-        output.print_line("No saved lists. Add one with `coopnode list add NAME FILE`.")
+        output.print_line("No saved lists. Add one with `coopnode shopping-list add NAME FILE`.")
 
 
 @shopping_list.command("choose")
@@ -75,7 +77,7 @@ def show_lists(state: CliContext, name: str | None, *, as_json: bool) -> None:
 @click.option("--only", multiple=True, type=int, help="Accept only this product number. Repeatable.")
 @click.option("--never", multiple=True, type=int, help="Exclude this product number. Repeatable.")
 @json_option
-@with_examples("coopnode list choose flour --only 8040000000056", "coopnode list choose flour")
+@with_examples("coopnode shopping-list choose flour --only 8040000000056", "coopnode shopping-list choose flour")
 @pass_state
 def set_preference(
     state: CliContext, line: str, only: tuple[int, ...], never: tuple[int, ...], *, as_json: bool
@@ -99,7 +101,7 @@ def set_preference(
 @click.argument("file")
 @click.option("--near", default="", help="Your coordinates: 52.5163,13.3777.")
 @json_option
-@with_examples("coopnode list match shopping.txt", "coopnode list match saturday --near 47.05,8.30")
+@with_examples("coopnode shopping-list match shopping.txt", "coopnode shopping-list match saturday --near 47.05,8.30")
 @pass_state
 def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> None:
     """Find sellers for the items in FILE.
@@ -145,9 +147,9 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
 )
 @json_option
 @with_examples(
-    "coopnode list plan shopping.txt --from 47.05,8.30",
-    "coopnode list plan saturday --from 47.05,8.30 --mode cheapest --stops 3",
-    "coopnode list plan saturday --from 47.05,8.30 --prove 60",
+    "coopnode shopping-list plan shopping.txt --from 47.05,8.30",
+    "coopnode shopping-list plan saturday --from 47.05,8.30 --mode cheapest --stops 3",
+    "coopnode shopping-list plan saturday --from 47.05,8.30 --prove 60",
 )
 @pass_state
 def plan_route(

@@ -1,4 +1,4 @@
-"""The `coopnode shop` commands: curated storefronts, licenses and commissions."""
+"""The `coopnode storefront` commands: curated storefronts, licenses and commissions."""
 
 from __future__ import annotations
 
@@ -17,22 +17,44 @@ HIDDEN_REASONS = {
 }
 
 
-@click.group("shop")
-@with_examples("coopnode shop open 'Corner'", "coopnode shop ask 'Bolts and More'", "coopnode shop earned")
+@click.group("storefront")
+@with_examples(
+    "coopnode storefront set 'Corner'",
+    "coopnode storefront license request 'Bolts and More'",
+    "coopnode storefront earnings",
+)
 def storefront() -> None:
     """Curate storefronts and earn commission on others' products."""
+
+
+@storefront.group("section")
+@with_examples("coopnode storefront section set corner 'For bakers'")
+def section_group() -> None:
+    """Manage the sections of a storefront."""
+
+
+@storefront.group("item")
+@with_examples("coopnode storefront item add corner 'For bakers' Mill FLOUR-1")
+def item_group() -> None:
+    """Manage the products in a storefront section."""
+
+
+@storefront.group("license")
+@with_examples("coopnode storefront license request 'Bolts and More'", "coopnode storefront license list")
+def license_group() -> None:
+    """Request and grant licenses to show products."""
 
 
 # Storefronts
 
 
-@storefront.command("open")
+@storefront.command("set")
 @click.argument("name")
 @click.option("--text", help="Introduction shown at the top.")
 @click.option("--color", help="Theme color, such as '#12654a'; '' for none.")
 @click.option("--front", "key", default="", help="URL slug of an existing storefront to update.")
 @json_option
-@with_examples("coopnode shop open 'Corner' --text 'Everything for bakers' --color '#8a5a10'")
+@with_examples("coopnode storefront set 'Corner' --text 'Everything for bakers' --color '#8a5a10'")
 @pass_state
 def open_storefront(
     state: CliContext, name: str, text: str | None, color: str | None, key: str, *, as_json: bool
@@ -48,7 +70,7 @@ def open_storefront(
 
 @storefront.command("list")
 @json_option
-@with_examples("coopnode shop list")
+@with_examples("coopnode storefront list")
 @pass_state
 def list_storefronts(state: CliContext, *, as_json: bool) -> None:
     """List your storefronts."""
@@ -58,13 +80,13 @@ def list_storefronts(state: CliContext, *, as_json: bool) -> None:
     elif response["storefronts"]:
         output.print_table(("storefront", "name"), [(entry["key"], entry["name"]) for entry in response["storefronts"]])
     else:
-        output.print_line("No storefronts yet. Create one with `coopnode shop open NAME`.")
+        output.print_line("No storefronts yet. Create one with `coopnode storefront set NAME`.")
 
 
 @storefront.command("show")
 @click.argument("front")
 @json_option
-@with_examples("coopnode shop show corner")
+@with_examples("coopnode storefront show corner")
 @pass_state
 def show_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
     """Show the items of storefront FRONT, including hidden ones."""
@@ -85,13 +107,13 @@ def show_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
             output.print_table(("article", "sold by", ">price", "commission"), rows + hidden)
         output.print_line()
     if not response["sections"]:
-        output.print_line(f"No sections yet. Add one with `coopnode shop section {front} NAME`.")
+        output.print_line(f"No sections yet. Add one with `coopnode storefront section set {front} NAME`.")
 
 
-@storefront.command("close")
+@storefront.command("remove")
 @click.argument("front")
 @json_option
-@with_examples("coopnode shop close corner")
+@with_examples("coopnode storefront remove corner")
 @pass_state
 def close_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
     """Close the storefront FRONT. Your products are unaffected."""
@@ -101,7 +123,7 @@ def close_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
 # Sections and items
 
 
-@storefront.command("section")
+@section_group.command("set")
 @click.argument("front")
 @click.argument("name")
 @click.option("--text", help="Description of the section.")
@@ -112,7 +134,7 @@ def close_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
 )
 @click.option("--instead-of", nargs=2, metavar="MEMBER SKU", help="Show the section as alternatives to this product.")
 @json_option
-@with_examples("coopnode shop section corner 'For your first loaf' --text 'All that one needs' --together")
+@with_examples("coopnode storefront section set corner 'For your first loaf' --text 'All that one needs' --together")
 @pass_state
 def set_section(
     state: CliContext,
@@ -136,18 +158,18 @@ def set_section(
     )
 
 
-@storefront.command("drop")
+@section_group.command("remove")
 @click.argument("front")
 @click.argument("section")
 @json_option
-@with_examples("coopnode shop drop corner 'For your first loaf'")
+@with_examples("coopnode storefront section remove corner 'For your first loaf'")
 @pass_state
 def remove_section(state: CliContext, front: str, section: str, *, as_json: bool) -> None:
     """Remove SECTION from the storefront FRONT."""
     _print_result(state.call("section.remove", front=front, section=section), f"Removed '{section}'.", as_json=as_json)
 
 
-@storefront.command("put")
+@item_group.command("add")
 @click.argument("front")
 @click.argument("section")
 @click.argument("member")
@@ -155,7 +177,7 @@ def remove_section(state: CliContext, front: str, section: str, *, as_json: bool
 @click.option("--text", default="", help="Your own description of the product.")
 @click.option("--packs", type=click.IntRange(1, 100_000), default=1, show_default=True, help="Suggested quantity.")
 @json_option
-@with_examples("coopnode shop put corner 'For your first loaf' 'The Mill' w1 --text 'Stone ground'")
+@with_examples("coopnode storefront item add corner 'For your first loaf' 'The Mill' w1 --text 'Stone ground'")
 @pass_state
 def add_item(state: CliContext, /, front: str, section: str, *, as_json: bool, **article: Any) -> None:
     """Add the product SKU of MEMBER to a section.
@@ -166,13 +188,13 @@ def add_item(state: CliContext, /, front: str, section: str, *, as_json: bool, *
     _print_result(response, f"Added '{article['sku']}' to '{section}'.", as_json=as_json)
 
 
-@storefront.command("take")
+@item_group.command("remove")
 @click.argument("front")
 @click.argument("section")
 @click.argument("member")
 @click.argument("sku")
 @json_option
-@with_examples("coopnode shop take corner 'For your first loaf' 'The Mill' w1")
+@with_examples("coopnode storefront item remove corner 'For your first loaf' 'The Mill' w1")
 @pass_state
 def remove_item(state: CliContext, front: str, section: str, member: str, sku: str, *, as_json: bool) -> None:
     """Remove the product SKU of MEMBER from a section."""
@@ -183,21 +205,21 @@ def remove_item(state: CliContext, front: str, section: str, member: str, sku: s
 # Licenses
 
 
-@storefront.command("ask")
+@license_group.command("request")
 @click.argument("member")
 @click.option("--front", default="", help="The storefront that will show the products. Default: the first.")
 @click.option("--text", default="", help="Message to the seller.")
 @json_option
-@with_examples("coopnode shop ask 'Bolts and More' --text 'Your lamps, for my readers'")
+@with_examples("coopnode storefront license request 'Bolts and More' --text 'Your lamps, for my readers'")
 @pass_state
 def request_license(state: CliContext, member: str, front: str, text: str, *, as_json: bool) -> None:
     """Request a license to show MEMBER's products."""
     response = state.call("license.ask", member=member, front=front, text=text)
-    message = f"Request sent to {response['member_name']}. Check its status with `coopnode shop licenses`."
+    message = f"Request sent to {response['member_name']}. Check its status with `coopnode storefront license list`."
     _print_result(response, message, as_json=as_json)
 
 
-@storefront.command("allow")
+@license_group.command("grant")
 @click.argument("members", nargs=-1)
 @click.option("--commission", default="0", show_default=True, help="Commission as a percentage of the price.")
 @click.option("--category", help="Limit to this category, such as 'Food > Bread'.")
@@ -207,7 +229,10 @@ def request_license(state: CliContext, member: str, front: str, text: str, *, as
 @click.option("--for", "duration", metavar="TIME", help="Duration, such as 1y. Default: until revoked.")
 @click.option("--name", default="", help="Name of the license. Reusing a name replaces that license.")
 @json_option
-@with_examples("coopnode shop allow --commission 8 --category 'Food > Bread'", "coopnode shop allow 'Corner Shop'")
+@with_examples(
+    "coopnode storefront license grant --commission 8 --category 'Food > Bread'",
+    "coopnode storefront license grant 'Corner Shop'",
+)
 @pass_state
 def grant_license(
     state: CliContext,
@@ -237,10 +262,10 @@ def grant_license(
     _print_result(response, f"Granted the license '{response['name']}'.", as_json=as_json)
 
 
-@storefront.command("forbid")
+@license_group.command("revoke")
 @click.argument("name")
 @json_option
-@with_examples("coopnode shop forbid 'Corner Shop'")
+@with_examples("coopnode storefront license revoke 'Corner Shop'")
 @pass_state
 def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
     """Revoke the license NAME.
@@ -250,20 +275,20 @@ def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
     _print_result(state.call("license.revoke", name=name), f"Revoked the license '{name}'.", as_json=as_json)
 
 
-@storefront.command("refuse")
+@license_group.command("reject")
 @click.argument("member")
 @click.argument("why")
 @json_option
-@with_examples("coopnode shop refuse 'Corner Shop' 'We can hardly make enough for our own buyers'")
+@with_examples("coopnode storefront license reject 'Corner Shop' 'We can hardly make enough for our own buyers'")
 @pass_state
 def decline_license_request(state: CliContext, member: str, why: str, *, as_json: bool) -> None:
     """Decline MEMBER's license request with the reason WHY."""
     _print_result(state.call("license.refuse", member=member, why=why), "Your response was sent.", as_json=as_json)
 
 
-@storefront.command("licenses")
+@license_group.command("list")
 @json_option
-@with_examples("coopnode shop licenses")
+@with_examples("coopnode storefront license list")
 @pass_state
 def list_licenses(state: CliContext, *, as_json: bool) -> None:
     """List granted licenses and pending requests."""
@@ -274,7 +299,7 @@ def list_licenses(state: CliContext, *, as_json: bool) -> None:
     if response["licenses"]:
         output.print_table(("license", "for", ">commission", "only"), map(_format_license_row, response["licenses"]))
     else:
-        output.print_line("No licenses granted. Grant one with `coopnode shop allow`.")
+        output.print_line("No licenses granted. Grant one with `coopnode storefront license grant`.")
     for entry in response["wishes"]:
         output.print_line(f"{entry['member_name']} requests a license. {entry['text']}")
     for entry in response["own_wishes"]:
@@ -285,9 +310,9 @@ def list_licenses(state: CliContext, *, as_json: bool) -> None:
 # Commissions
 
 
-@storefront.command("earned")
+@storefront.command("earnings")
 @json_option
-@with_examples("coopnode shop earned")
+@with_examples("coopnode storefront earnings")
 @pass_state
 def show_commissions(state: CliContext, *, as_json: bool) -> None:
     """Show commissions earned and owed, by month and member."""
@@ -304,11 +329,11 @@ def show_commissions(state: CliContext, *, as_json: bool) -> None:
         output.print_line("No commissions yet.")
 
 
-@storefront.command("paid")
+@storefront.command("mark-paid")
 @click.argument("member")
 @click.option("--owed", is_flag=True, help="Record a payment from you to MEMBER instead.")
 @json_option
-@with_examples("coopnode shop paid 'The Mill'")
+@with_examples("coopnode storefront mark-paid 'The Mill'")
 @pass_state
 def mark_commission_paid(state: CliContext, member: str, *, owed: bool, as_json: bool) -> None:
     """Record that MEMBER has paid all commission due."""

@@ -1,4 +1,4 @@
-"""The `coopnode reference` and `coopnode room vouch` commands: buyer testimonials."""
+"""The `coopnode testimonial` and `coopnode room testimonial` commands: buyer testimonials."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
 
-@click.group("reference")
-@with_examples("coopnode reference list", "coopnode reference publish 7be2")
+@click.group("testimonial")
+@with_examples("coopnode testimonial list", "coopnode testimonial publish 7be2")
 def testimonial_group() -> None:
     """Publish or hide testimonials from your buyers."""
 
@@ -19,7 +19,7 @@ def testimonial_group() -> None:
 @testimonial_group.command("list")
 @click.argument("member", default="")
 @json_option
-@with_examples("coopnode reference list", "coopnode reference list 'Valley Solar'")
+@with_examples("coopnode testimonial list", "coopnode testimonial list 'Valley Solar'")
 @pass_state
 def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
     """List your testimonials, or those published by MEMBER."""
@@ -48,7 +48,7 @@ def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
 @testimonial_group.command("publish")
 @click.argument("key")
 @json_option
-@with_examples("coopnode reference publish 7be2")
+@with_examples("coopnode testimonial publish 7be2")
 @pass_state
 def publish_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     """Publish a testimonial. KEY is a key or prefix from `list`."""
@@ -64,7 +64,7 @@ def publish_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
 @testimonial_group.command("hide")
 @click.argument("key")
 @json_option
-@with_examples("coopnode reference hide 7be2")
+@with_examples("coopnode testimonial hide 7be2")
 @pass_state
 def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     """Hide a testimonial. KEY is a key from `list`.
@@ -75,13 +75,13 @@ def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     output.print_published(response, f"Testimonial {response['key']} is now hidden.", as_json=as_json)
 
 
-@click.command("vouch")
+@click.command("testimonial")
 @click.argument("room")
 @click.argument("who")
 @click.option("--text", default="", help="Public text of the testimonial.")
 @click.option("--hours", default="", help="Hours of help to confirm. Default: the hours logged in the room.")
 @json_option
-@with_examples("coopnode room vouch Energy 'Valley Solar' --text 'Quick, clean, and it works'")
+@with_examples("coopnode room testimonial Energy 'Valley Solar' --text 'Quick, clean, and it works'")
 @pass_state
 def give_testimonial(state: CliContext, room: str, who: str, text: str, hours: str, *, as_json: bool) -> None:
     """Give WHO a public testimonial for the closed ROOM."""

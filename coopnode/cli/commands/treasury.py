@@ -68,7 +68,7 @@ def _print_currency(totals: dict[str, Any], members: int) -> None:
         output.print_line(f"Not approved by a vote: {row['amount']['text']} to {row['who']} ({row['text']})")
 
 
-@treasury.command("book")
+@treasury.command("record")
 @click.argument("what", type=click.Choice(["fee", "contribution", "rebate", "spending", "refund", "payment", "payout"]))
 @click.argument("amount")
 @click.option("--currency", help="Currency. Default: the configured currency.")
@@ -81,7 +81,7 @@ def _print_currency(totals: dict[str, Any], members: int) -> None:
 @click.option("--until", help="Last day on which the donor is credited publicly, if the policy allows it.")
 @click.option("--link", help="URL of the donor.")
 @json_option
-@with_examples("coopnode treasury book contribution 250 --name 'Mill Street Bakery' --text 'for the market hall'")
+@with_examples("coopnode treasury record contribution 250 --name 'Mill Street Bakery' --text 'for the market hall'")
 @pass_state
 def record_entry(state: CliContext, /, what: str, amount: str, *, as_json: bool, **typed: str | None) -> None:
     """Record a journal entry (treasurer only)."""
@@ -90,12 +90,12 @@ def record_entry(state: CliContext, /, what: str, amount: str, *, as_json: bool,
     output.print_published(response, "Recorded. The entry is visible to all members.", as_json=as_json)
 
 
-@treasury.command("bill")
+@treasury.command("statement")
 @click.argument("period", required=False, default="")
 @click.option("--member", default="", help="Member ID. Default: your own.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print all members' statements as CSV.")
 @json_option
-@with_examples("coopnode treasury bill", "coopnode treasury bill 2026-12 --csv > bills.csv")
+@with_examples("coopnode treasury statement", "coopnode treasury statement 2026-12 --csv > bills.csv")
 @pass_state
 def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool, as_json: bool) -> None:
     """Show your monthly statement.
@@ -145,12 +145,12 @@ def _print_statement(statement: dict[str, Any]) -> None:
         output.print_line("Nothing is outstanding.")
 
 
-@treasury.command("settle")
+@treasury.command("mark-paid")
 @click.argument("member")
 @click.argument("period", required=False, default="")
 @click.option("--currency", default="", help="Currency. Default: the configured currency.")
 @json_option
-@with_examples("coopnode treasury settle 4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12")
+@with_examples("coopnode treasury mark-paid 4d6afcfd19b20bc182f89c996e5831fe7844954b 2026-12")
 @pass_state
 def mark_statement_paid(state: CliContext, member: str, period: str, *, currency: str, as_json: bool) -> None:
     """Mark MEMBER's statement as fully paid (treasurer only)."""

@@ -121,7 +121,7 @@ def _membership_notes(context: NodeContext) -> list[str]:
     state = context.membership.roster
     entry, term_note = state.members.get(context.member_id), get_term_end_warning(state, context.env.now_ms())
     is_dormant = context.is_member and entry is not None and entry.status == DORMANT
-    dormant_note = "Your membership is dormant, so you cannot vote. Run `coopnode coop wake` to reactivate it."
+    dormant_note = "Your membership is dormant, so you cannot vote. Run `coopnode coop reactivate` to reactivate it."
     return [*([dormant_note] if is_dormant else []), *([] if term_note is None else [term_note])]
 
 

@@ -148,7 +148,7 @@ def _check_keys(data_dir: DataDirectory, passphrase: str | None) -> tuple[Member
     if not data_dir.keys.exists():
         message = f"The key file {data_dir.keys} is missing."
         return None, error_result(
-            "keys", message, "Restore it from a backup. If you have none, use `coopnode key regain`."
+            "keys", message, "Restore it from a backup. If you have none, use `coopnode key recover`."
         )
     try:
         keys = keystore.load_keys(data_dir.keys, passphrase)
@@ -160,7 +160,7 @@ def _check_keys(data_dir: DataDirectory, passphrase: str | None) -> tuple[Member
         return None, error_result("keys", str(error), "Provide the correct passphrase.")
     except NodeError as error:
         advice = (
-            "If you have no backup, run `coopnode key regain` in a new data directory so that the members "
+            "If you have no backup, run `coopnode key recover` in a new data directory so that the members "
             "can vote for a new key."
         )
         return None, error_result("keys", str(error), advice)
@@ -198,7 +198,7 @@ def _check_database(tx: Transaction, keys: MemberKeys | None, is_timed_out: Dead
         problem = "cannot be read" if last_valid_slot < 0 else f"is corrupt after block {last_valid_slot}"
         yield error_result("minutes", f"The chain {problem}.", REPAIR_ADVICE, is_repairable=True)
     elif membership is None:
-        advice = "Create one with `coopnode coop found NAME`, or join one with `coopnode coop join INVITATION`."
+        advice = "Create one with `coopnode coop create NAME`, or join one with `coopnode coop join INVITATION`."
         yield note_result("minutes", "This node does not belong to a co-op yet.", advice)
     corrupt_counts = Counter(table for table, _ in signature_checks.iter_corrupt_rows(tx, membership, is_timed_out))
     if corrupt_counts:

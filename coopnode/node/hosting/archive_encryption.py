@@ -76,7 +76,7 @@ class ArchiveDecryptor:
 
     def __init__(self, file: BinaryIO, code: bytes) -> None:
         if file.read(len(MAGIC)) != MAGIC:
-            raise NodeError("This file is not an archive created by `coopnode host pack`.")
+            raise NodeError("This file is not an archive created by `coopnode host export`.")
         self._file = file
         self._cipher = _derive_cipher(code, file.read(SALT_BYTES))
         self._buffer = b""

@@ -200,7 +200,9 @@ def find_group_buy(
         entry for entry in entries if needle and entry.key.startswith(needle)
     ]
     if not matches:
-        raise NotFoundError(f"Group buy '{truncate_input(text)}' does not exist. Run `coopnode pool list` to see all.")
+        raise NotFoundError(
+            f"Group buy '{truncate_input(text)}' does not exist. Run `coopnode group-buy list` to see all."
+        )
     if len(matches) > 1:
         raise InvalidInputError(f"Several group buys start with '{truncate_input(text)}'. Enter more characters.")
     return matches[0]

@@ -100,7 +100,7 @@ def check_version(connection: sqlite3.Connection) -> None:
     applied = _get_applied_migrations(connection)
     if not applied:
         raise StorageError(
-            "This PostgreSQL database contains no node. On the node's machine, run `coopnode store migrate "
+            "This PostgreSQL database contains no node. On the node's machine, run `coopnode db migrate "
             "postgresql://...` first."
         )
     known_migrations = {migration.name for migration in migrations.pending(UtilsDatabase(memory=True))}

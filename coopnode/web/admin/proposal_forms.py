@@ -330,7 +330,7 @@ class ProposalForms:
                 ProposalField(
                     "line",
                     _("Recovery request from the member"),
-                    _("Created with `coopnode key regain`"),
+                    _("Created with `coopnode key recover`"),
                     multiple=True,
                 ),
             ),

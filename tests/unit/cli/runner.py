@@ -64,7 +64,7 @@ class NodeCli:
         """Initialize the node and, unless `coop` is false, create a co-op."""
         assert self.invoke("init", "--name", "Mill", "--port", "0").exit_code == 0
         if coop:
-            assert self.invoke("coop", "found", "Valley").exit_code == 0
+            assert self.invoke("coop", "create", "Valley").exit_code == 0
         return self
 
     def list_skus(self) -> list[str]:

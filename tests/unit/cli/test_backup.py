@@ -78,12 +78,14 @@ def test_recovery_sheet_requires_the_current_recovery_key(tmp_path: Path) -> Non
     assert "Mill &amp; Son" in page
     assert segno.make_qr(key, error="q").svg_inline(scale=4, border=4, omitsize=True, light="#fff") in page
     assert Path(first).stat().st_mode & 0o077 == 0
-    member.invoke("coop", "found", "Valley")
-    assert "already exists" in member.run_failing("key", "sheet", first)
-    assert "The recovery key is correct" in member.invoke("key", "sheet", second, stdin=key + "\n").stdout
+    member.invoke("coop", "create", "Valley")
+    assert "already exists" in member.run_failing("key", "recovery-sheet", first)
+    assert "The recovery key is correct" in member.invoke("key", "recovery-sheet", second, stdin=key + "\n").stdout
     assert "Valley" in Path(second).read_text("utf-8")
     assert "does not change" in member.run_failing("key", "rotate", "--sheet", first)
     third = str(tmp_path / "third.html")
     assert "shown only once" in member.invoke("key", "rotate", "--recovery", "--sheet", third, stdin=key + "\n").stdout
     assert key not in Path(third).read_text("utf-8")
-    assert "or has been replaced" in member.run_failing("key", "sheet", str(tmp_path / "fourth.html"), stdin=key + "\n")
+    assert "or has been replaced" in member.run_failing(
+        "key", "recovery-sheet", str(tmp_path / "fourth.html"), stdin=key + "\n"
+    )

@@ -37,20 +37,20 @@ def test_charter_help_matches_templates() -> None:
 @pytest.mark.parametrize("charter", CHARTERS)
 def test_create_coop_with_charter(tmp_path_factory: pytest.TempPathFactory, charter: str) -> None:
     member = NodeCli(tmp_path_factory.mktemp(charter)).init_node(coop=False)
-    assert CHARTERS[charter] in member.invoke("coop", "found", "Valley", "--charter", charter).stdout
+    assert CHARTERS[charter] in member.invoke("coop", "create", "Valley", "--charter", charter).stdout
     seconders = next(parameter for parameter in member.run_json("policy")["policy"] if parameter["name"] == "seconders")
     assert seconders["value"] == CHARTER_PRESETS[charter].policy.get("seconders", 0)
 
 
 def test_unknown_charter_is_rejected(tmp_path_factory: pytest.TempPathFactory) -> None:
     member = NodeCli(tmp_path_factory.mktemp("wrong")).init_node(coop=False)
-    assert member.invoke("coop", "found", "Valley", "--charter", "pirates").exit_code == 2
+    assert member.invoke("coop", "create", "Valley", "--charter", "pirates").exit_code == 2
 
 
 def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, bert, _ = members.values()
     assert anna.run_ok("coop", "applications") == "0 applications.\n"
-    assert "Unknown criterion" in anna.run_failing("coop", "vouch", "bert", "local")
+    assert "Unknown criterion" in anna.run_failing("coop", "attest", "bert", "local")
     for name, value in (("criterion_local", "Is it near?"), ("attesters", 1), ("admission", "vote")):
         run_poll(net, YES, effect={"what": "set", "name": name, "value": value})
     submit_application(net, "dora")
@@ -59,10 +59,10 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
     assert "local" in output
     assert "--admit" in output
     assert "You cannot attest for yourself" in anna.run_failing(
-        "coop", "vouch", anna.run_json("status")["member"], "local"
+        "coop", "attest", anna.run_json("status")["member"], "local"
     )
-    assert "Adopted criteria: local" in anna.run_failing("coop", "vouch", "dora", "fresh")
-    confirmation = bert.run_ok("coop", "vouch", "dora", "local", "--why", "I know the place")
+    assert "Adopted criteria: local" in anna.run_failing("coop", "attest", "dora", "fresh")
+    confirmation = bert.run_ok("coop", "attest", "dora", "local", "--why", "I know the place")
     assert confirmation.startswith("Attested for dora until ")
     assert confirmation.endswith(": Is it near?\n")
     advance_time(net, 2)
@@ -75,7 +75,7 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
     assert anna.run_ok("coop", "applications") == "0 applications.\n"
     assert [entry["criteria"] for entry in anna.run_json("coop", "roster")["members"]][-1] == ["local"]
     assert "Revoked your attestation for" in bert.run_ok(
-        "coop", "vouch", net["dora"].member_id.hex(), "local", "--until", "0"
+        "coop", "attest", net["dora"].member_id.hex(), "local", "--until", "0"
     )
 
 
@@ -96,7 +96,7 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
 
 def test_reactivate_and_reconvene(net: InMemoryCoop, members: dict[str, NetworkCliRunner]) -> None:
     anna, *_ = members.values()
-    assert "not dormant" in anna.run_failing("coop", "wake")
+    assert "not dormant" in anna.run_failing("coop", "reactivate")
     assert anna.invoke("coop", "reconvene", stdin="\n").exit_code == 1
     output = anna.run_ok("coop", "reconvene", "--yes")
     assert output == (

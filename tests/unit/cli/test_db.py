@@ -25,7 +25,7 @@ def url(tmp_path: Path) -> str:
 
 
 def test_migrate_to_postgresql_and_back(member: NodeCli, url: str) -> None:
-    result = member.invoke("store", "migrate", url)
+    result = member.invoke("db", "migrate", url)
     assert result.exit_code == 0, result.output
     assert "verified all catalogs" in result.stdout
     assert (member.home / "node.db.before").exists()
@@ -34,8 +34,8 @@ def test_migrate_to_postgresql_and_back(member: NodeCli, url: str) -> None:
     assert member.list_skus() == ["A1", "B2"]
     member.invoke("stock", "remove", "A1")
     assert member.run_json("doctor")["healthy"] is True
-    assert "already uses that database" in member.run_failing("store", "migrate", url)
-    assert member.run_json("store", "migrate", "sqlite")["before"] is None
+    assert "already uses that database" in member.run_failing("db", "migrate", url)
+    assert member.run_json("db", "migrate", "sqlite")["before"] is None
     assert config.load_config(member.home / "config.toml").store == ""
     assert member.list_skus() == ["B2"]
 
@@ -46,28 +46,28 @@ def test_source_and_target_can_be_given_by_backend_name(
     parsed = dsn.parse_dsn(url)
     pg_env = {"HOST": parsed.hosts[0][0], "USER": parsed.user, "DATABASE": parsed.database, "OPTIONS": parsed.options}
     monkeypatch.delenv("PGDATABASE", raising=False)
-    assert "if PGDATABASE is set" in member.run_failing("store", "migrate", "sqlite", "postgres")
+    assert "if PGDATABASE is set" in member.run_failing("db", "migrate", "sqlite", "postgres")
     with monkeypatch.context() as shell:
         for name, value in (pg_env | {"PASSWORD": "secret"}).items():
             shell.setenv(f"PG{name}", value)
-        assert member.invoke("store", "migrate", "sqlite", "postgres").exit_code == 0
-        assert "is in postgres" in member.run_failing("store", "migrate", "sqlite", "postgres")
+        assert member.invoke("db", "migrate", "sqlite", "postgres").exit_code == 0
+        assert "is in postgres" in member.run_failing("db", "migrate", "sqlite", "postgres")
     assert dsn.parse_dsn(config.load_config(member.home / "config.toml").store) == parsed
-    assert member.invoke("store", "migrate", "postgres", "sqlite").exit_code == 0
+    assert member.invoke("db", "migrate", "postgres", "sqlite").exit_code == 0
     assert member.list_skus() == ["A1", "B2"]
 
 
 def test_existing_target_is_overwritten_only_with_replace(member: NodeCli, url: str) -> None:
     for target in (url, "sqlite"):
-        assert member.invoke("store", "migrate", target).exit_code == 0
-    assert "The target database already contains a node" in member.run_failing("store", "migrate", url)
+        assert member.invoke("db", "migrate", target).exit_code == 0
+    assert "The target database already contains a node" in member.run_failing("db", "migrate", url)
     assert member.list_skus() == ["A1", "B2"]
-    assert member.invoke("store", "migrate", url, "--replace").exit_code == 0
+    assert member.invoke("db", "migrate", url, "--replace").exit_code == 0
     assert member.list_skus() == ["A1", "B2"]
 
 
 def test_postgresql_backup_restores_as_sqlite(member: NodeCli, url: str, tmp_path: Path) -> None:
-    member.invoke("store", "migrate", url)
+    member.invoke("db", "migrate", url)
     assert member.invoke("backup", str(tmp_path / "hub.backup")).exit_code == 0
     member.invoke("stock", "remove", "A1")
     assert member.invoke("restore", str(tmp_path / "hub.backup")).exit_code == 0
@@ -76,7 +76,7 @@ def test_postgresql_backup_restores_as_sqlite(member: NodeCli, url: str, tmp_pat
 
 
 def test_unsupported_database_url_is_rejected(member: NodeCli) -> None:
-    assert "use a postgresql:// URL" in member.run_failing("store", "migrate", "mysql://hub")
+    assert "use a postgresql:// URL" in member.run_failing("db", "migrate", "mysql://hub")
 
 
 def test_remote_worker_requires_a_reachable_database(tmp_path: Path) -> None:

@@ -49,14 +49,14 @@ def test_treasury_report_is_shown_and_only_treasurer_can_record(member: NodeCli)
     assert member.invoke("treasury", "cost", "6.50", "--text", "small server").exit_code == 0
     output = member.invoke("treasury", "show").stdout
     assert "1 of 1 members report node costs of 6.50 EUR per month." in output
-    assert "Only the treasurer" in member.run_failing("treasury", "book", "contribution", "250", "--name", "Mill")
+    assert "Only the treasurer" in member.run_failing("treasury", "record", "contribution", "250", "--name", "Mill")
     assert "is not a valid period" in member.run_failing("treasury", "show", "soon")
     assert member.invoke("treasury", "export", "--form", "csv").stdout.startswith("date,what,who,amount")
 
 
 def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert "The statement is empty." in member.invoke("treasury", "bill").stdout
-    me, other = bytes.fromhex(member.run_json("treasury", "bill")["member"]), b"o" * 20
+    assert "The statement is empty." in member.invoke("treasury", "statement").stdout
+    me, other = bytes.fromhex(member.run_json("treasury", "statement")["member"]), b"o" * 20
     line, mismatch = (
         StatementLine(202612, "EUR", other, me, BilledAmounts(10_000)),
         StatementDiscrepancy(202612, "EUR", me, other, BilledAmounts(700), BilledAmounts()),
@@ -65,7 +65,7 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytes
     monkeypatch.setattr(
         statements, "load_statements", lambda *_: StatementRun(bills, (line,), (mismatch,), {"EUR": 200})
     )
-    output = member.invoke("treasury", "bill", "2026-12").stdout
+    output = member.invoke("treasury", "statement", "2026-12").stdout
     for text in (
         "Statement for Mill, 2026-12",
         "You owe the co-op: 102.00 EUR",
@@ -73,6 +73,6 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytes
         "billable sales of 7.00 EUR",
     ):
         assert text in output
-    assert "The co-op owes you: 100.00 EUR" in member.invoke("treasury", "bill", "--member", other.hex()).stdout
-    assert ",EUR,0.00,0.00,100.00,0.00,2.00,-102.00,-102.00" in member.invoke("treasury", "bill", "--csv").stdout
-    assert "Only the treasurer" in member.run_failing("treasury", "settle", other.hex(), "2026-12")
+    assert "The co-op owes you: 100.00 EUR" in member.invoke("treasury", "statement", "--member", other.hex()).stdout
+    assert ",EUR,0.00,0.00,100.00,0.00,2.00,-102.00,-102.00" in member.invoke("treasury", "statement", "--csv").stdout
+    assert "Only the treasurer" in member.run_failing("treasury", "mark-paid", other.hex(), "2026-12")

@@ -78,7 +78,7 @@ def test_node_with_encrypted_keys_imports_shop_and_reports_sales(tmp_path: Path)
     shop, member = FakeWooCommerce([make_product(1), make_product(2)]), NodeCli(tmp_path)
     passphrase_env = {"COOPNODE_PASSPHRASE": "seven brown loaves"}
     assert member.invoke("init", "--name", "Mill", "--port", "0", "--passphrase", **passphrase_env).exit_code == 0
-    assert member.invoke("coop", "found", "Valley", **passphrase_env).exit_code == 0
+    assert member.invoke("coop", "create", "Valley", **passphrase_env).exit_code == 0
     with serve_shop(shop) as url, member.run_node(**passphrase_env):
         args = ("feed", "add", "shop", url, "--kind", "woocommerce")
         assert member.invoke(*args, COOPNODE_FEED_CREDENTIALS=KEYS).exit_code == 0
@@ -87,6 +87,6 @@ def test_node_with_encrypted_keys_imports_shop_and_reports_sales(tmp_path: Path)
         assert member.invoke("feed", "sold", "shop", "W1", "2").stdout == "W1: 3 left.\n"
         assert shop.products[0]["stock_quantity"] == 3
         assert "has not imported" in member.run_failing("feed", "sold", "shop", "W9", "1")
-        details = member.run_json("feed", "push", "shop")
+        details = member.run_json("feed", "webhook", "shop")
         assert re.fullmatch(r"http://127\.0\.0\.1:\d+/webhooks/[0-9a-f]{32}", details["address"])
-        assert "Secret: " in member.invoke("feed", "push", "shop").stdout
+        assert "Secret: " in member.invoke("feed", "webhook", "shop").stdout

@@ -23,16 +23,16 @@ def group(tmp_path: Path) -> Iterator[GroupBuyEnvironment]:
 def test_member_joins_and_leaves(group: GroupBuyEnvironment) -> None:
     group_buy = group.open_group_buy(may_leave=True, text="Cold pressed.")
     cora = open_offline_cli(group, "cora")
-    assert cora.invoke("pool", "join", "olive", "6").stdout == (
+    assert cora.invoke("group-buy", "join", "olive", "6").stdout == (
         "Your share: 6 pieces, at most 5.30 EUR each. This is binding.\n"
     )
-    assert "1 pool." in cora.invoke("pool", "list").stdout
-    output = cora.invoke("pool", "show", group_buy).stdout
+    assert "1 pool." in cora.invoke("group-buy", "list").stdout
+    output = cora.invoke("group-buy", "show", group_buy).stdout
     assert "from anna, organized by bert" in output
     assert "Cold pressed." in output
-    assert "You left the group buy" in cora.invoke("pool", "leave", "olive").stdout
-    assert "no share" in cora.run_failing("pool", "leave", "olive")
-    assert "Only the organizer" in cora.run_failing("pool", "close", "olive")
+    assert "You left the group buy" in cora.invoke("group-buy", "leave", "olive").stdout
+    assert "no share" in cora.run_failing("group-buy", "leave", "olive")
+    assert "Only the organizer" in cora.run_failing("group-buy", "close", "olive")
 
 
 def test_organizer_opens_inspects_and_closes(group: GroupBuyEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -40,9 +40,11 @@ def test_organizer_opens_inspects_and_closes(group: GroupBuyEnvironment, monkeyp
     group.open_group_buy()
     group.join("olive", cora=24)
     bert = open_offline_cli(group, "bert")
-    assert "cora" in bert.invoke("pool", "show", "olive").stdout
-    output = bert.invoke("pool", "open", "anna", "oil", "--title", "Oil", "--pieces", "12", "--price", "5.50").stdout
+    assert "cora" in bert.invoke("group-buy", "show", "olive").stdout
+    output = bert.invoke(
+        "group-buy", "open", "anna", "oil", "--title", "Oil", "--pieces", "12", "--price", "5.50"
+    ).stdout
     assert "Maximum price per piece: 12 more units are needed" in output.replace("5.50 EUR ", "")
-    assert bert.invoke("pool", "close", "olive").stdout == "Closed and ordered from anna.\n"
-    assert "is already closed" in bert.run_failing("pool", "close", "olive")
-    assert "Cancelled by the organizer" in bert.invoke("pool", "close", "oil", "--off").stdout
+    assert bert.invoke("group-buy", "close", "olive").stdout == "Closed and ordered from anna.\n"
+    assert "is already closed" in bert.run_failing("group-buy", "close", "olive")
+    assert "Cancelled by the organizer" in bert.invoke("group-buy", "close", "oil", "--off").stdout

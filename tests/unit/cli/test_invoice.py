@@ -15,19 +15,21 @@ def member(tmp_path: Path) -> NodeCli:
 
 
 def test_invoice_settings_are_updated_incrementally(member: NodeCli) -> None:
-    first = member.invoke("papers", "set", "--address", "Mill 1", "--city", "Berlin", "--country", "de")
+    first = member.invoke("invoice", "settings", "set", "--address", "Mill 1", "--city", "Berlin", "--country", "de")
     assert "Most countries also require the following on invoices: tax number." in first.stderr
-    second = member.invoke("papers", "set", "--vat-id", "DE136695976", "--days", "0", "--automatic", "--prefix", "C-")
+    second = member.invoke(
+        "invoice", "settings", "set", "--vat-id", "DE136695976", "--days", "0", "--automatic", "--prefix", "C-"
+    )
     assert second.stderr == ""
-    output = member.invoke("papers", "show").stdout
+    output = member.invoke("invoice", "settings", "show").stdout
     for expected in ("name", "Mill", "Berlin", "DE136695976", "due immediately", "automatically on shipment"):
         assert expected in output
-    member.invoke("papers", "set", "--prefix", "", "--by-hand")
-    settings = member.run_json("papers", "show")
+    member.invoke("invoice", "settings", "set", "--prefix", "", "--by-hand")
+    settings = member.run_json("invoice", "settings", "show")
     assert (settings["city"], settings["prefix"], settings["automatic"]) == ("Berlin", "", False)
 
 
 def test_iban_with_wrong_check_digits_is_rejected(member: NodeCli) -> None:
     assert "the check digits do not match" in member.run_failing(
-        "papers", "set", "--iban", "DE89 3704 0044 0532 0130 01"
+        "invoice", "settings", "set", "--iban", "DE89 3704 0044 0532 0130 01"
     )

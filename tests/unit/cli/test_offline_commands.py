@@ -57,7 +57,7 @@ def test_home_option_overrides_environment(member: NodeCli) -> None:
 def test_commands_that_need_a_coop_say_so(member: NodeCli) -> None:
     member.init_node(coop=False)
     for args in (("coop", "show"), ("vote", "show"), ("vote", "propose", "Hm?"), ("takeover",), ("coop", "invite")):
-        assert "coop found" in member.run_failing(*args) or args == ("coop", "invite")
+        assert "coop create" in member.run_failing(*args) or args == ("coop", "invite")
     assert member.run_json("status")["coop"] is None
     assert member.invoke("status").exit_code == 0
 
@@ -68,7 +68,7 @@ def test_products_stay_unpublished_until_there_is_a_coop(member: NodeCli) -> Non
     assert result.exit_code == 0
     assert "a co-op yet" in result.stderr
     assert [entry["waits"] for entry in member.run_json("stock", "list")["articles"]] == [True, True]
-    member.invoke("coop", "found", "Valley")
+    member.invoke("coop", "create", "Valley")
     listed = member.run_json("stock", "list")
     assert listed["waiting"] == 0
     assert [entry["waits"] for entry in listed["articles"]] == [False, False]
@@ -165,8 +165,8 @@ def test_voting_in_a_single_member_coop(member: NodeCli) -> None:
 
 def test_coop_create_show_invite(member: NodeCli) -> None:
     member.init_node(coop=False)
-    created = member.run_json("coop", "found", "Valley")
-    assert "already" in member.run_failing("coop", "found", "Hill")
+    created = member.run_json("coop", "create", "Valley")
+    assert "already" in member.run_failing("coop", "create", "Hill")
     assert created["coop_id"] in member.invoke("coop", "show").stdout
     assert "random port" in member.run_failing("coop", "invite")
     invitation = member.invoke("coop", "invite", "--uses", "2", COOPNODE_PORT="8420").stdout.strip()
@@ -198,7 +198,7 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
     member.invoke("init", "--port", "0")
     second = NodeCli(member.work_dir / "second")
     recovery = second.run_json("init", "--name", "Mill")["recovery"]
-    second.invoke("coop", "found", "Valley")
+    second.invoke("coop", "create", "Valley")
     second.invoke("stock", "import", second.write_file(VALID_CSV))
     before = second.run_json("status")
     assert second.run_json("key", "rotate")["epoch"] == EPOCHS_PER_KEY
@@ -215,9 +215,9 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
 
 def test_encrypted_keys_require_the_passphrase(member: NodeCli) -> None:
     assert member.invoke("init", "--passphrase", stdin="horse\nhorse\n").exit_code == 0
-    assert "sealed" in member.run_failing("coop", "found", "Valley")
-    assert "wrong" in member.run_failing("coop", "found", "Valley", COOPNODE_PASSPHRASE="cow")
-    assert member.invoke("coop", "found", "Valley", COOPNODE_PASSPHRASE="horse").exit_code == 0
+    assert "sealed" in member.run_failing("coop", "create", "Valley")
+    assert "wrong" in member.run_failing("coop", "create", "Valley", COOPNODE_PASSPHRASE="cow")
+    assert member.invoke("coop", "create", "Valley", COOPNODE_PASSPHRASE="horse").exit_code == 0
     assert "sealed" in member.run_failing("status")
     assert member.invoke("key", "rotate", COOPNODE_PASSPHRASE="horse").exit_code == 0
     assert "wrong" in member.run_failing("key", "rotate", COOPNODE_PASSPHRASE="cow")

@@ -54,20 +54,20 @@ def test_seller_fulfills_an_order(market: OrderEnvironment) -> None:
         output
         == f"Accepted as order {number}: 2 × Flour 1 kg, 2 × Salt.\nOrder {number}: accepted. Next: ship order.\n"
     )
-    assert f"2 for {number}" in anna.invoke("order", "pick").stdout
-    assert anna.invoke("order", "send", number, "--line", "flour", "--carrier", "Post").exit_code == 0
+    assert f"2 for {number}" in anna.invoke("order", "pick-list").stdout
+    assert anna.invoke("order", "ship", number, "--line", "flour", "--carrier", "Post").exit_code == 0
     assert anna.invoke("order", "ready", number, "--where", "Back door").exit_code == 0
-    assert anna.invoke("order", "paid", number, "--amount", "7,00").exit_code == 0
-    assert anna.invoke("order", "say", number, "Thank you!").exit_code == 0
+    assert anna.invoke("order", "confirm-payment", number, "--amount", "7,00").exit_code == 0
+    assert anna.invoke("order", "comment", number, "Thank you!").exit_code == 0
     details = anna.run_json("order", "show", number)
     assert [line["packed"] for line in details["lines"]] == [2, 2]
     assert (details["status"], details["paid"]["minor"], len(details["parcels"])) == ("sent", 700, 2)
     text = anna.invoke("order", "show", number).stdout
     assert "Shipment 1 is on its way: 2 × Flour 1 kg" in text
     assert "Thank you!" in text
-    assert "Sending to bert since" in anna.invoke("letters").stdout
-    assert len(anna.run_json("letters")["letters"]) == 5
-    assert [relay["member_name"] for relay in anna.run_json("letters")["relays"]] == ["bert"]
+    assert "Sending to bert since" in anna.invoke("outbox").stdout
+    assert len(anna.run_json("outbox")["letters"]) == 5
+    assert [relay["member_name"] for relay in anna.run_json("outbox")["relays"]] == ["bert"]
     assert anna.invoke("order", "complete", number).stdout == f"Order {number}: completed.\n"
     assert "Erased the name and address" in anna.invoke("order", "erase", number).stdout
     assert anna.run_json("order", "show", number)["person"] == {}
@@ -86,7 +86,7 @@ def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment)
         "order", "confirm", order["thread"], "--way", "drone"
     )
     assert bert.invoke("order", "confirm", order["thread"], "--reference", "B-7").exit_code == 0
-    assert bert.invoke("order", "pay", order["thread"], "--how", "cash").exit_code == 0
+    assert bert.invoke("order", "report-payment", order["thread"], "--how", "cash").exit_code == 0
     assert "not possible now" in bert.run_failing("order", "receive", order["thread"])
     market.net.start("bert")
     market.post.deliver_all()
@@ -101,7 +101,7 @@ def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment)
         assert bert.invoke("order", args[0], "2027-00001", *args[1:]).exit_code == 0
     details = bert.run_json("order", "show", "2027-00001")
     assert (details["status"], details["lines"][0]["returning"], details["said_paid"]["minor"]) == ("received", 1, 600)
-    assert bert.invoke("order", "settle", "2027-00001").exit_code == 0
+    assert bert.invoke("order", "close-dispute", "2027-00001").exit_code == 0
     assert bert.run_json("order", "show", "2027-00001")["dispute"] == ""
 
 
@@ -114,7 +114,7 @@ def test_invoice_is_issued_and_saved(market: OrderEnvironment) -> None:
     file = market.net.path / "invoice.xml"
     assert anna.invoke("order", "document", "2027-00001", "invoice", "--file", str(file)).exit_code == 0
     assert "<cbc:PayableAmount" in file.read_text("utf-8")
-    assert anna.invoke("order", "take-back", "2027-00001").exit_code == 1
+    assert anna.invoke("order", "receive-return", "2027-00001").exit_code == 1
     assert anna.invoke("order", "cancel", "2027-00001", "--line", "flour=1").exit_code == 0
     assert anna.invoke("order", "credit", "2027-00001").exit_code == 0
     (invoice,) = anna.run_json("order", "show", "2027-00001")["bills"]
@@ -143,7 +143,7 @@ def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
         (("accept", "ORDER", "--line", "sugar"), "'sugar' is not in this order. Its SKUs are: flour, salt."),
         (("accept", "ORDER", "--line", "flour=9"), "This action is not possible now"),
         (("complete", "ORDER"), "This action is not possible now"),
-        (("paid", "ORDER", "--amount", "much"), "much"),
+        (("confirm-payment", "ORDER", "--amount", "much"), "much"),
         (("buy", "nobody", "flour"), "No member is named 'nobody'"),
     ],
 )

@@ -9,42 +9,42 @@ from tests.unit.cli.runner import NodeCli
 
 def test_request_is_posted_updated_and_withdrawn(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    assert member.invoke("wanted", "add", "200 kg rye", "--text", "organic").stdout == "Posted request: rye\n"
-    assert member.invoke("wanted", "add", "1 plough", "--days", "1").exit_code == 0
-    assert member.invoke("wanted", "add", "300 kg Rye").exit_code == 0, (
+    assert member.invoke("rfq", "add", "200 kg rye", "--text", "organic").stdout == "Posted request: rye\n"
+    assert member.invoke("rfq", "add", "1 plough", "--days", "1").exit_code == 0
+    assert member.invoke("rfq", "add", "300 kg Rye").exit_code == 0, (
         "a request for the same product replaces the earlier one"
     )
-    requests = member.run_json("wanted", "list")["wanted"]
+    requests = member.run_json("rfq", "list")["wanted"]
     assert [(request["title"], request["amount"]) for request in requests] == [
         ("Rye", "300\u00a0kg"),
         ("plough", "1 piece"),
     ]
-    assert "2 things wanted." in member.invoke("wanted", "list").stdout
-    assert member.invoke("wanted", "remove", "rye").exit_code == 0
-    assert "You have no request for 'rye'" in member.run_failing("wanted", "remove", "rye")
-    assert member.invoke("wanted", "remove", requests[1]["key"]).exit_code == 0
-    assert "0 things wanted." in member.invoke("wanted", "list").stdout
-    assert "such as: 200 kg rye" in member.run_failing("wanted", "add", "...")
+    assert "2 things wanted." in member.invoke("rfq", "list").stdout
+    assert member.invoke("rfq", "remove", "rye").exit_code == 0
+    assert "You have no request for 'rye'" in member.run_failing("rfq", "remove", "rye")
+    assert member.invoke("rfq", "remove", requests[1]["key"]).exit_code == 0
+    assert "0 things wanted." in member.invoke("rfq", "list").stdout
+    assert "such as: 200 kg rye" in member.run_failing("rfq", "add", "...")
 
 
 def test_requests_have_a_purpose_and_help_is_listed_separately(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
     options = ("--purpose", "Halve the bill", "--budget", "12000 EUR", "--where", "Basel")
-    assert member.invoke("wanted", "add", "less energy", *options).exit_code == 0
-    assert member.invoke("wanted", "add", "connecting tills", "--kind", "offer").exit_code == 0
-    (energy,) = [request for request in member.run_json("wanted", "list")["wanted"] if not request["kind"]]
+    assert member.invoke("rfq", "add", "less energy", *options).exit_code == 0
+    assert member.invoke("rfq", "add", "connecting tills", "--kind", "offer").exit_code == 0
+    (energy,) = [request for request in member.run_json("rfq", "list")["wanted"] if not request["kind"]]
     assert (energy["purpose"], energy["budget"]["text"], energy["where"]) == ("Halve the bill", "12000.00 EUR", "Basel")
-    output = member.invoke("wanted", "list").stdout
+    output = member.invoke("rfq", "list").stdout
     assert "Basel" in output.partition("Help offered:")[0]
     assert "connecting tills" in output.partition("Help offered:")[2]
-    assert "such as 1200 EUR" in member.run_failing("wanted", "add", "rye", "--budget", "much")
-    assert "too many decimals: EUR allows 2" in member.run_failing("wanted", "add", "rye", "--budget", "1.234567 EUR")
+    assert "such as 1200 EUR" in member.run_failing("rfq", "add", "rye", "--budget", "much")
+    assert "too many decimals: EUR allows 2" in member.run_failing("rfq", "add", "rye", "--budget", "1.234567 EUR")
 
 
 def test_responses_are_listed_and_unknown_members_rejected(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    assert "0 answers to your requests." in member.invoke("wanted", "answers").stdout
-    assert member.run_json("wanted", "answers") == {"answers": [], "given": []}
-    assert "No member is named 'bakery'" in member.run_failing("wanted", "answer", "bakery", "rye", "--text", "Here")
-    assert "No member is named 'solar'" in member.run_failing("wanted", "meet", "solar")
-    assert "No member is named 'solar'" in member.run_failing("wanted", "ask", "Energy", "solar", "--goal", "Less")
+    assert "0 answers to your requests." in member.invoke("rfq", "responses").stdout
+    assert member.run_json("rfq", "responses") == {"answers": [], "given": []}
+    assert "No member is named 'bakery'" in member.run_failing("rfq", "respond", "bakery", "rye", "--text", "Here")
+    assert "No member is named 'solar'" in member.run_failing("rfq", "meet", "solar")
+    assert "No member is named 'solar'" in member.run_failing("rfq", "ask", "Energy", "solar", "--goal", "Less")

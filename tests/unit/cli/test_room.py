@@ -76,7 +76,7 @@ def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
     assert "One is dark" in run_room_command("issue", "One is dark")
     assert "One is dark" in run_room_command("issue", "--key", "one", "--answer", "A plug")
     assert "Old oven" in run_room_command("offer", "Old oven", "--price", "free", "--goods", "A1")
-    assert run_room_command("say", "About the roof", "--about", task) == "Posted in Energy.\n"
+    assert run_room_command("comment", "About the roof", "--about", task) == "Posted in Energy.\n"
 
     details = bakery.invoke("room", "show", "energy").stdout
     for text in (
@@ -122,7 +122,7 @@ def test_seller_responds_to_pending_items(house: RoomEnvironment) -> None:
     assert "already been proposed" in solar.run_failing("room", "propose", "energy")
     assert "only the buyer can invite" in solar.run_failing("room", "invite", "energy", "solange")
     assert "You have left Energy" in solar.invoke("room", "leave", "energy", "--why", "Ill").stdout
-    assert "no longer in this room" in solar.run_failing("room", "say", "energy", "One more word")
+    assert "no longer in this room" in solar.run_failing("room", "comment", "energy", "One more word")
     assert "You are no longer in this room" in solar.invoke("room", "show", "energy").stdout
     assert solar.invoke("room", "forget", "energy").exit_code == 0
     assert "0 rooms." in solar.invoke("room", "list").stdout
@@ -152,8 +152,8 @@ def test_buyer_adds_and_removes_participants(house: RoomEnvironment) -> None:
 @pytest.mark.parametrize(
     ("args", "message"),
     [
-        (("say", "energy", " "), "Enter a message"),
-        (("say", "nowhere", "Hello"), "Room 'nowhere' not found"),
+        (("comment", "energy", " "), "Enter a message"),
+        (("comment", "nowhere", "Hello"), "Room 'nowhere' not found"),
         (("open", " "), "Enter a short title"),
         (("open", "More", "--invite", "nobody"), "nobody"),
         (("open", "More", "--budget", "12 EUR"), "Enter a goal"),

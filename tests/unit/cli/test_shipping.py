@@ -1,4 +1,4 @@
-"""Tests for shipping methods (`coopnode delivery`) and opening hours (`coopnode profile`)."""
+"""Tests for shipping methods (`coopnode shipping`) and opening hours (`coopnode profile`)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def member(tmp_path: Path) -> NodeCli:
 
 
 def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None:
-    assert "No shipping methods yet" in member.invoke("delivery", "list").stdout
+    assert "No shipping methods yet" in member.invoke("shipping", "list").stdout
     terms = (
         "--fee",
         "5,90",
@@ -30,9 +30,9 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
         "--days",
         "1-3",
     )
-    assert member.invoke("delivery", "set", "Cargo  bike", *terms).exit_code == 0
-    assert member.invoke("delivery", "set", "parcel", "--fee", "0", "--currency", "CHF", "--days", "2").exit_code == 0
-    (bike, parcel) = member.run_json("delivery", "list")["ways"]
+    assert member.invoke("shipping", "set", "Cargo  bike", *terms).exit_code == 0
+    assert member.invoke("shipping", "set", "parcel", "--fee", "0", "--currency", "CHF", "--days", "2").exit_code == 0
+    (bike, parcel) = member.run_json("shipping", "list")["ways"]
     assert bike == {
         "name": "Cargo bike",
         "fee_minor": 590,
@@ -45,11 +45,11 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
         "days": [1, 3],
     }
     assert (parcel["fee"], parcel["days"]) == ("0.00 CHF", [2, 2])
-    assert "within 8.5 km DE" in member.invoke("delivery", "list").stdout
-    assert member.invoke("delivery", "set", "cargo bike", "--fee", "4").exit_code == 0
-    assert [method["fee"] for method in member.run_json("delivery", "list")["ways"]] == ["4.00 EUR", "0.00 CHF"]
-    assert member.invoke("delivery", "remove", "Parcel").exit_code == 0
-    assert "Shipping method 'Parcel' does not exist" in member.run_failing("delivery", "remove", "Parcel")
+    assert "within 8.5 km DE" in member.invoke("shipping", "list").stdout
+    assert member.invoke("shipping", "set", "cargo bike", "--fee", "4").exit_code == 0
+    assert [method["fee"] for method in member.run_json("shipping", "list")["ways"]] == ["4.00 EUR", "0.00 CHF"]
+    assert member.invoke("shipping", "remove", "Parcel").exit_code == 0
+    assert "Shipping method 'Parcel' does not exist" in member.run_failing("shipping", "remove", "Parcel")
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
     ],
 )
 def test_invalid_shipping_terms_are_rejected(member: NodeCli, options: tuple[str, ...], message: str) -> None:
-    assert message in member.run_failing("delivery", "set", "parcel", *options)
+    assert message in member.run_failing("shipping", "set", "parcel", *options)
 
 
 def test_opening_hours_are_validated(member: NodeCli) -> None:

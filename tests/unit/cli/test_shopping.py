@@ -1,4 +1,4 @@
-"""Tests for saving, matching and planning shopping lists with `coopnode list`."""
+"""Tests for saving, matching and planning shopping lists with `coopnode shopping-list`."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_lists_and_preferences_are_saved(member: NodeCli) -> None:
     file = member.write_file("2 kg flour\nsoap\n", "list.txt")
-    assert "No saved lists" in member.invoke("list", "show").stdout
-    assert member.invoke("list", "add", "Saturday", file).stdout == "'Saturday' has 2 things.\n"
-    assert [saved_list["name"] for saved_list in member.run_json("list", "show")["lists"]] == ["Saturday"]
-    assert member.run_json("list", "show", "Saturday")["lines"] == ["2 kg flour", "soap"]
-    assert member.run_json("list", "choose", "2 kg Flour", "--only", "5")["words"] == "flour"
-    assert "Cleared the preference" in member.invoke("list", "choose", "flour").stdout
-    assert member.invoke("list", "remove", "Saturday").exit_code == 0
-    assert "List 'Saturday' does not exist" in member.run_failing("list", "remove", "Saturday")
-    assert "list is empty" in member.run_failing("list", "add", "empty", member.write_file("\n", "empty.txt"))
-    assert "No node is running" in member.run_failing("list", "match", file)
+    assert "No saved lists" in member.invoke("shopping-list", "show").stdout
+    assert member.invoke("shopping-list", "add", "Saturday", file).stdout == "'Saturday' has 2 things.\n"
+    assert [saved_list["name"] for saved_list in member.run_json("shopping-list", "show")["lists"]] == ["Saturday"]
+    assert member.run_json("shopping-list", "show", "Saturday")["lines"] == ["2 kg flour", "soap"]
+    assert member.run_json("shopping-list", "choose", "2 kg Flour", "--only", "5")["words"] == "flour"
+    assert "Cleared the preference" in member.invoke("shopping-list", "choose", "flour").stdout
+    assert member.invoke("shopping-list", "remove", "Saturday").exit_code == 0
+    assert "List 'Saturday' does not exist" in member.run_failing("shopping-list", "remove", "Saturday")
+    assert "list is empty" in member.run_failing("shopping-list", "add", "empty", member.write_file("\n", "empty.txt"))
+    assert "No node is running" in member.run_failing("shopping-list", "match", file)
 
 
 INVALID_PLAN_OPTIONS = (
@@ -53,27 +53,29 @@ def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
     member = miller
     file = member.write_file("2 kg wheat flour\n6 peeled tomatoes\nprinter toner\n", "list.txt")
     with member.run_node(COOPNODE_PORT="0", COOPNODE_DISCOVERY="false"):
-        wait_until(lambda: member.run_json("list", "match", file)["found"] == 2)  # Wait for indexing to finish.
-        output = member.invoke("list", "match", file).stdout
+        wait_until(
+            lambda: member.run_json("shopping-list", "match", file)["found"] == 2
+        )  # Wait for indexing to finish.
+        output = member.invoke("shopping-list", "match", file).stdout
         assert "2 of 3 things found." in output
         assert "3.40 EUR" in output, "expected the corner shop's price, not the mill's own 3.20"
         assert "The Mill" not in output
-        products = member.run_json("list", "match", file)["lines"][0]["things"]
-        member.invoke("list", "choose", "wheat flour", "--only", products[0]["number"])
-        member.invoke("list", "add", "saturday", file)
+        products = member.run_json("shopping-list", "match", file)["lines"][0]["things"]
+        member.invoke("shopping-list", "choose", "wheat flour", "--only", products[0]["number"])
+        member.invoke("shopping-list", "add", "saturday", file)
         trip = ("saturday", "--from", "47.06,8.30", "--leave", "2027-03-12T09:00")
-        plan = member.invoke("list", "plan", *trip, "--prove", "20").stdout
+        plan = member.invoke("shopping-list", "plan", *trip, "--prove", "20").stdout
         assert "4\u00a0× Flour, wheat, 500 g, 3.40 EUR" in plan
         assert "Missing: printer toner." in plan
         assert "fewest stops" in plan
         assert (
             "This is the best possible plan." if is_solver_available() else "cannot check whether one exists"
         ) in plan
-        assert "best possible plan" not in member.invoke("list", "plan", *trip).stdout
+        assert "best possible plan" not in member.invoke("shopping-list", "plan", *trip).stdout
         for args, message in INVALID_PLAN_OPTIONS:
-            assert message in member.run_failing("list", "plan", file, *args)
+            assert message in member.run_failing("shopping-list", "plan", file, *args)
         options = ("--from", "47.06, 8.30", "--leave", "2027-03-12 09:00")
-        assert "09:14, 7.2 km" in member.invoke("list", "plan", file, *options).stdout
-        assert "list is empty" in member.run_failing("list", "plan", member.write_file("Hello!\n", "talk.txt"))
-        assert "is a directory" in member.run_failing("list", "plan", str(member.work_dir))
-        assert "No file or saved list is named 'monday'" in member.run_failing("list", "match", "monday")
+        assert "09:14, 7.2 km" in member.invoke("shopping-list", "plan", file, *options).stdout
+        assert "list is empty" in member.run_failing("shopping-list", "plan", member.write_file("Hello!\n", "talk.txt"))
+        assert "is a directory" in member.run_failing("shopping-list", "plan", str(member.work_dir))
+        assert "No file or saved list is named 'monday'" in member.run_failing("shopping-list", "match", "monday")

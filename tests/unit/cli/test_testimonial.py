@@ -29,7 +29,7 @@ def invoke_as(house: RoomEnvironment, name: str, *args: str) -> Result:
     """Run a command against an in-memory node and deliver its messages."""
     room = click.Group("room")
     testimonial.add_room_commands(room)
-    group = click.Group("coopnode", commands={"room": room, "reference": testimonial.testimonial_group})
+    group = click.Group("coopnode", commands={"room": room, "testimonial": testimonial.testimonial_group})
 
     def call_operation(_: CliContext, operation: str, /, **arguments: Any) -> Any:
         return house.post.execute(name, OPERATIONS[operation].run, **arguments)
@@ -46,22 +46,22 @@ def test_buyer_writes_testimonial_and_seller_publishes_it(house: RoomEnvironment
     house.perform("solar", room, "agree")
     house.perform("bakery", room, "hours", {"hours": "1.5", "who": "solar"})
     house.perform("bakery", room, "close", {"result": "not_reached", "why": "no sun"})
-    output = invoke_as(house, "bakery", "room", "vouch", "Energy", "solar", "--text", "Quick").stdout
+    output = invoke_as(house, "bakery", "room", "testimonial", "Energy", "solar", "--text", "Quick").stdout
     assert output == "solar can now publish: 'Halve the energy bill' not reached, 1.5 h of help\n"
-    listed = invoke_as(house, "solar", "reference", "list").stdout
+    listed = invoke_as(house, "solar", "testimonial", "list").stdout
     assert ("only you" in listed, "1 reference for solar." in listed) == (True, True)
-    key = json.loads(invoke_as(house, "solar", "reference", "list", "--json").stdout)["references"][0]["key"]
-    assert "0 references" in invoke_as(house, "bakery", "reference", "list", "solar").stdout
-    assert "testimonial from bakery" in invoke_as(house, "solar", "reference", "publish", key[:5]).stdout
-    assert "everybody" in invoke_as(house, "solar", "reference", "list").stdout
-    assert "1 reference for solar." in invoke_as(house, "bakery", "reference", "list", "solar").stdout
-    assert f"Testimonial {key} is now hidden" in invoke_as(house, "solar", "reference", "hide", key[:5]).stdout
-    republished = json.loads(invoke_as(house, "solar", "reference", "publish", key, "--json").stdout)
+    key = json.loads(invoke_as(house, "solar", "testimonial", "list", "--json").stdout)["references"][0]["key"]
+    assert "0 references" in invoke_as(house, "bakery", "testimonial", "list", "solar").stdout
+    assert "testimonial from bakery" in invoke_as(house, "solar", "testimonial", "publish", key[:5]).stdout
+    assert "everybody" in invoke_as(house, "solar", "testimonial", "list").stdout
+    assert "1 reference for solar." in invoke_as(house, "bakery", "testimonial", "list", "solar").stdout
+    assert f"Testimonial {key} is now hidden" in invoke_as(house, "solar", "testimonial", "hide", key[:5]).stdout
+    republished = json.loads(invoke_as(house, "solar", "testimonial", "publish", key, "--json").stdout)
     assert republished["reference"]["key"] == key
-    assert json.loads(invoke_as(house, "solar", "reference", "hide", key, "--json").stdout)["key"] == key
-    args = ("room", "vouch", "Energy", "solar", "--hours", "0", "--json")
+    assert json.loads(invoke_as(house, "solar", "testimonial", "hide", key, "--json").stdout)["key"] == key
+    args = ("room", "testimonial", "Energy", "solar", "--hours", "0", "--json")
     assert json.loads(invoke_as(house, "bakery", *args).stdout)["reference"]["minutes"] == 0
 
 
 def test_command_group_is_registered() -> None:
-    assert "reference" in main.commands
+    assert "testimonial" in main.commands

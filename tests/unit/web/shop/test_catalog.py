@@ -294,7 +294,7 @@ async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> 
         for path in ("/", "/?q=x", "/members", "/votes", "/about", "/policy", "/minutes"):
             page = parse_page(await node.get(path))
             assert "has not joined a co-op yet" in page.text
-            assert "coopnode coop found" in page.text
+            assert "coopnode coop create" in page.text
             assert "coopnode coop join INVITATION" in page.text
             assert "Solo & Co" in page.text
 
