@@ -291,7 +291,7 @@ def format_turnout(voters: int, eligible: int, quorum: int) -> str:
     if missing > 0:
         more = _("{number} more needed for the quorum of {quorum}")
         return f"{voted}; {more.format(number=i18n.format_integer(missing), quorum=i18n.format_integer(quorum))}"
-    return f"{voted}; {_('the quorum of {quorum} is reached', quorum=i18n.format_integer(quorum))}"
+    return f"{voted}; {_('quorum of {quorum} reached', quorum=i18n.format_integer(quorum))}"
 
 
 def serialize_tally(tally: PollTally, proposal: Mapping[str, Any]) -> Json:

@@ -63,7 +63,7 @@ from coopnode.web.shutdown import SHUTDOWN_TIMEOUT_S, ShutdownController, close_
 from coopnode.web.workers.pool import WorkerPool
 
 log = logging.getLogger(__name__)
-SHOPPING_SERVICE_KEY = web.AppKey("errands", ShoppingService)
+SHOPPING_SERVICE_KEY = web.AppKey("shopping", ShoppingService)
 METRICS_KEY = web.AppKey("pulse", MetricsCollector)
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 

@@ -33,14 +33,14 @@ _MAX_TITLES = 3
 def get_status_label(status: str) -> str:
     labels = {
         OrderStatus.REQUESTED: _("quote requested"),
-        OrderStatus.QUOTED: _("offered"),
+        OrderStatus.QUOTED: _("quoted"),
         OrderStatus.ORDERED: _("ordered"),
         OrderStatus.ACCEPTED: _("accepted"),
         OrderStatus.SHIPPED: _("shipped"),
         OrderStatus.RECEIVED: _("received"),
         OrderStatus.COMPLETED: _("completed"),
-        OrderStatus.REJECTED: _("refused"),
-        OrderStatus.CANCELLED: _("cancelled"),
+        OrderStatus.REJECTED: _("declined"),
+        OrderStatus.CANCELLED: _("canceled"),
     }
     return labels.get(OrderStatus(status), status)
 

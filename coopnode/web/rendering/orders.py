@@ -72,14 +72,14 @@ def get_buyer_status(order: Json) -> BuyerOrderStatus:
         )
     if order["waits_for_others"]:
         return BuyerOrderStatus(
-            _("waits"),
+            _("pending"),
             STYLE_NEUTRAL,
             _("This order will be placed automatically once all other sellers have confirmed."),
         )
     is_pickup = bool(order["delivery"]) and order["delivery"]["way"] == "fetch"
     statuses = {
         "asked": BuyerOrderStatus(
-            _("asked"), STYLE_NEUTRAL, _("The seller is calculating the price. This takes a moment.")
+            _("quote requested"), STYLE_NEUTRAL, _("The seller is calculating the price. This takes a moment.")
         ),
         "quoted": BuyerOrderStatus(
             _("action needed"), STYLE_ACTION, _("The order has changed since you saw it. Review and confirm it.")

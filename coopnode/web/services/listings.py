@@ -136,7 +136,7 @@ def get_partial_replica_note(node: NodeRuntime, catalog: CatalogReader) -> str:
     """Return a notice if only some catalogs are stored here, otherwise ""."""
     if not catalog.get_coverage()["not_kept"]:
         return ""
-    return f"{_describe_replica(node)} {_('This is what is here.')}"
+    return f"{_describe_replica(node)} {_('Showing only the products stored on this site.')}"
 
 
 def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Json:

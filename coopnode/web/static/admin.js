@@ -1,4 +1,4 @@
-// Saves a quantity as soon as it has been changed, without loading the page anew, and prints what is made for it.
+// Saves a quantity as soon as it has been changed, without reloading the page, and prints what is made for it.
 // Without this script each quantity has a button, and the browser's own menu prints.
 "use strict";
 document.documentElement.classList.add("scripted");

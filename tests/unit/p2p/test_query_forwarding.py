@@ -107,7 +107,7 @@ async def test_light_node_forwards_search(tmp_path: Path) -> None:
         assert {entry["sku"] for entry in plain} == {entry["sku"] for entry in full_result["listings"]}
         _, local_result = await get(bert, "/api/v1/listings", q="nails", here=1)
         assert (local_result["total"], local_result["passed_on"]) == (0, None)
-        assert "This is what is here" in local_result["note"]
+        assert "Showing only the products stored" in local_result["note"]
 
 
 async def test_light_node_forwards_product_comparison(tmp_path: Path) -> None:
@@ -190,7 +190,7 @@ async def test_shop_pages_name_the_source_of_forwarded_results(tmp_path: Path) -
         assert status == 503
         assert "No other site that has it can be reached right now" in page.decode()
         status, page = await get(bert, "/", q="hammer")
-        assert (status, "This is what is here" in page.decode()) == (200, True)
+        assert (status, "Showing only the products stored" in page.decode()) == (200, True)
 
 
 async def test_scoped_node_forwards_only_out_of_scope_queries(tmp_path: Path) -> None:

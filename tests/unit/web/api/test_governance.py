@@ -54,7 +54,7 @@ async def test_open_proposals_are_listed_first_by_deadline(four_members: InMemor
     assert (subset["total"], [proposal["id"] for proposal in subset["proposals"]]) == (4, [lost])
     assert (detail["tally"]["text"], detail["tally"]["turnout"]) == (
         "2 yes, 1 no",
-        "3 of 4 voted; the quorum of 1 is reached",
+        "3 of 4 voted; quorum of 1 reached",
     )
     assert [(ballot["name"], ballot["choice"]) for ballot in detail["ballots"]] == [
         ("anna", "yes"),
