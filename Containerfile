@@ -1,4 +1,4 @@
-# A coopnode in a container, for podman, docker and others: see docs/operating.md.
+# A coopnode in a container, for podman, docker and others: see docs/operators/installation.md.
 #
 #   podman build --format docker -t coopnode .                                  # without it podman drops the HEALTHCHECK
 #   podman run --rm -it -v coopnode:/data coopnode init --name 'Your shop'      # shows the recovery key, once
@@ -24,7 +24,7 @@ ENV PATH="/opt/coopnode/bin:$PATH" COOPNODE_HOME="/data" COOPNODE_HOST="0.0.0.0"
 USER 8420
 VOLUME /data
 EXPOSE 8420
-# Where this fails, the node must be started again (docs/watching.md). A large database may take minutes to open.
+# Where this fails, the node must be started again (docs/operators/monitoring.md). A large database may take minutes to open.
 HEALTHCHECK --interval=60s --timeout=20s --start-period=10m --retries=3 CMD \
     ["python", "-c", "import os, urllib.request as ask; ask.urlopen('http://127.0.0.1:' + os.environ['COOPNODE_PORT'] + '/healthz')"]
 ENTRYPOINT ["coopnode"]

@@ -19,7 +19,7 @@ from typing import Any
 from coopnode import __version__
 
 ROOT = Path(__file__).resolve().parents[2]
-LOCK_FILE, DOCS_PAGE = ROOT / "requirements.lock", ROOT / "docs" / "dependencies.md"
+LOCK_FILE, DOCS_PAGE = ROOT / "requirements.lock", ROOT / "docs" / "development" / "dependencies.md"
 _LOCK_ENTRY = re.compile(r"^([a-z0-9.-]+)==(\S+)", re.M)
 _TABLE_ROW = re.compile(r"^\| ([a-z0-9.-]+) \| (\d\S*) \| ([^|]*) \| ([^|]*) \|", re.M)
 _SPDX_EXPRESSION = re.compile(r"[\w.+-]+( (AND|OR|WITH) [\w.+-]+)*")
@@ -29,7 +29,7 @@ _LICENSE_OVERRIDES = {"click-default-group": "BSD-3-Clause"}
 """Packages that ship a license text but do not name the license in their metadata."""
 _PAGE_HEADER = (
     "# Dependencies\n\nPackages installed by `pip install coopnode`. "
-    "[requirements.lock](../requirements.lock) pins versions and hashes;\nthe container image is built from "
+    "`requirements.lock` pins versions and hashes;\nthe container image is built from "
     "it. The reason for each direct dependency is in [decisions](decisions.md#dependencies).\n`make lock` "
     "upgrades to the latest versions; `make sbom` writes a CycloneDX SBOM to build/sbom.json.\n\n| package | "
     "version | license | required by |\n|---|---|---|---|\n"

@@ -160,7 +160,7 @@ DEFENCES: tuple[Defence, ...] = (
         ("\nclick==", "\nanything==1.0 \\\nclick==", "test_every_package_is_fixed_by_its_hashes"),
     ),
     *_in(
-        "docs/decisions.md",
+        "docs/development/decisions.md",
         "test_docs.py::",
         ("above click | BSD-3-Clause |", "above click | |", "test_every_dependency_has_its_reason_and_license"),
     ),

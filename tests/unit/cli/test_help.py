@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
-from pathlib import Path
+from functools import cache
 
 import click
 import pytest
@@ -13,8 +14,7 @@ from click.testing import CliRunner
 
 from coopnode import __version__
 from coopnode.cli import main
-
-REFERENCE_PATH = Path(__file__).parents[3] / "docs" / "commands.md"
+from tests.tools.reference_pages import render_cli
 
 
 def walk_commands(
@@ -55,10 +55,11 @@ def test_examples_use_existing_commands() -> None:
                 assert tuple(names[: len(words)]) == words, line
 
 
+@cache
 def read_reference_sections() -> dict[tuple[str, ...], str]:
     """Return the sections of the CLI reference, keyed by command."""
     by_command = {}
-    for part in REFERENCE_PATH.read_text("utf-8").split("\n## ")[1:]:
+    for part in re.split(r"^#{2,3} ", render_cli(), flags=re.M)[1:]:
         heading, _, text = part.partition("\n")
         words = heading.strip("` ").split()
         if words[:1] == ["coopnode"]:

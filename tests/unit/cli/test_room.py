@@ -14,7 +14,7 @@ from coopnode.goal_rooms.actions import ROOM_ACTIONS
 from tests.unit.cli.runner import NodeCli
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 
-GUIDE_PATH = Path(__file__).parents[3] / "docs" / "rooms.md"
+GUIDE_PATH = Path(__file__).parents[3] / "docs" / "buyers" / "goal-rooms.md"
 MEASURE = "Energy [kWh]: 5200 -> 2600 by 2027-12-31 (meter)"
 
 
@@ -274,5 +274,5 @@ def test_progress_and_date_formatting_handle_edge_cases() -> None:
 
 
 def test_guide_documents_every_action() -> None:
-    table = GUIDE_PATH.read_text("utf-8").partition("## All that can be done in a room")[2]
+    table = GUIDE_PATH.read_text("utf-8").partition("## Room actions")[2]
     assert set(ROOM_ACTIONS) <= set(re.findall(r"^\| `(\w+)` \|", table, re.M))

@@ -33,6 +33,7 @@ from coopnode.web.api import catalog, peer_bootstrap
 from coopnode.web.control_socket import ControlServer, list_connected_peers
 from coopnode.web.middleware import responses
 from coopnode.web.shutdown import ShutdownController
+from tests.tools.reference_pages import render_http_api
 from tests.unit.web.harness import (
     LocalCoop,
     RunningNode,
@@ -548,7 +549,8 @@ def raised_problem_types() -> set[str]:
 
 
 def api_docs() -> str:
-    return (Path(coopnode.__file__).parents[1] / "docs" / "api.md").read_text("utf-8")
+    guide = Path(coopnode.__file__).parents[1] / "docs" / "reference" / "using-the-api.md"
+    return guide.read_text("utf-8") + render_http_api()
 
 
 async def test_routes_match_the_documentation(solo_node: RunningNode) -> None:
@@ -559,7 +561,7 @@ async def test_routes_match_the_documentation(solo_node: RunningNode) -> None:
         if route.resource is not None and route.method not in ("HEAD", "OPTIONS")
     }
     documented_routes = {
-        (method, path) for method, path in re.findall(r"^#+ `(GET|POST) ([^`?]+)", api_docs(), re.MULTILINE)
+        (method, path) for method, path in re.findall(r"^(?:#+|-) `(GET|POST) ([^`?]+)", api_docs(), re.MULTILINE)
     }
     assert documented_routes == served
 

@@ -13,7 +13,7 @@ import pytest
 from tests.unit.web.harness import LocalCoop, running_node
 
 MONITORING = Path(__file__).resolve().parents[4] / "examples" / "monitoring"
-MONITORING_DOCS = MONITORING.parents[1] / "docs" / "watching.md"
+MONITORING_DOCS = MONITORING.parents[1] / "docs" / "operators" / "monitoring.md"
 DASHBOARD = json.loads((MONITORING / "dashboard.json").read_text("utf-8"))
 
 

@@ -29,7 +29,7 @@ try:
 except (ImportError, StorageError):
     pytest.skip(postgres.MISSING_DRIVER_MESSAGE, allow_module_level=True)
 
-DOCS = Path(__file__).parents[4] / "docs" / "large-hub.md"
+DOCS = Path(__file__).parents[4] / "docs" / "operators" / "scaling.md"
 
 
 @pytest.fixture

@@ -1,0 +1,82 @@
+site_name: coopnode
+site_description: A marketplace owned by the shops that sell on it
+site_dir: build/site
+use_directory_urls: false  # the built site also works from the file system
+
+theme:
+  name: material
+  font: false
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      primary: teal
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      primary: teal
+  features:
+    - content.code.copy
+    - navigation.footer
+    - navigation.sections
+
+hooks:
+  - tests/tools/reference_pages.py
+
+markdown_extensions:
+  - admonition
+  - toc:
+      permalink: true
+      toc_depth: 3
+  - pymdownx.highlight
+  - pymdownx.tabbed:
+      alternate_style: true
+  - pymdownx.superfences:
+      custom_fences:
+        - name: mermaid
+          class: mermaid
+          format: !!python/name:pymdownx.superfences.fence_code_format
+
+validation:
+  omitted_files: warn
+  unrecognized_links: warn
+  anchors: warn
+
+nav:
+  - Home: index.md
+  - tutorial.md
+  - Sellers:
+      - sellers/products.md
+      - sellers/feeds.md
+      - sellers/orders.md
+      - sellers/invoices.md
+      - sellers/storefronts.md
+  - Buyers:
+      - buyers/ordering.md
+      - buyers/shopping-lists.md
+      - buyers/goal-rooms.md
+  - Members:
+      - members/membership.md
+      - members/voting.md
+      - members/treasury.md
+      - members/group-buys.md
+  - Operators:
+      - operators/installation.md
+      - operators/command-line.md
+      - operators/backups.md
+      - operators/monitoring.md
+      - operators/scaling.md
+      - operators/hosting.md
+  - Concepts:
+      - concepts/architecture.md
+      - concepts/ranking.md
+      - concepts/threat-model.md
+  - Reference:
+      - reference/cli.md
+      - reference/settings.md
+      - reference/using-the-api.md
+      - reference/http-api.md
+  - Development:
+      - development/testing.md
+      - development/integrations.md
+      - development/benchmarks.md
+      - development/decisions.md
+      - development/dependencies.md

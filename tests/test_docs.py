@@ -1,0 +1,78 @@
+"""Check the documentation against the code. `make docs` checks the links."""
+
+from __future__ import annotations
+
+import configparser
+import re
+import shlex
+from collections.abc import Iterator
+from dataclasses import fields
+from pathlib import Path
+
+import click
+
+from coopnode.cli import main
+from coopnode.common.config import NodeConfig
+from tests.tools.reference_pages import render_settings
+
+ROOT = Path(__file__).resolve().parents[1]
+PAGES = sorted([*ROOT.glob("docs/**/*.md"), ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md"])
+
+
+def iter_command_lines(program: str) -> Iterator[tuple[str, list[str], bool]]:
+    """Yield (location, arguments, whether it is a complete command line) for each use of `program`.
+
+    Lines after a `$` prompt are complete. Inline code may name a command without its required arguments.
+    """
+    for page in PAGES:
+        text = page.read_text("utf-8")
+        prompted = re.findall(rf"^ *\$ (?:sudo )?(?:-u \w+ )?{program} (.*?)(?: &&.*)?$", text, re.M)
+        for lines, is_complete in ((prompted, True), (re.findall(rf"`{program} ([^`]+)`", text), False)):
+            for line in lines:
+                yield f"{page.relative_to(ROOT)}: {program} {line}", shlex.split(line), is_complete
+
+
+def check_syntax(command: click.Command, args: list[str], is_complete: bool) -> None:
+    """Raise `click.UsageError` for unknown commands or options, and for missing or surplus arguments.
+
+    Values are not converted, because the files that the examples name do not exist.
+    """
+    context = click.Context(command, help_option_names=["-h", "--help"])
+    values, rest, given = command.make_parser(context).parse_args(list(args))
+    if isinstance(command, click.Group) and rest:
+        subcommand = command.get_command(context, rest[0])
+        if subcommand is None:
+            raise click.UsageError(f"No such command: {rest[0]}")
+        check_syntax(subcommand, rest[1:], is_complete)
+    elif rest:
+        raise click.UsageError(f"Unexpected arguments: {rest}")
+    elif is_complete and not any(param.is_eager and isinstance(param, click.Option) for param in given):
+        for param in command.params:
+            if param.required and not isinstance(values.get(param.name or "") or None, (str, list, tuple, bool)):
+                raise click.UsageError(f"Missing {param.name}")
+
+
+def test_documented_commands_parse() -> None:
+    lines = list(iter_command_lines("coopnode"))
+    assert len(lines) > 100
+    errors = []
+    for location, args, is_complete in lines:
+        try:
+            check_syntax(main, args, is_complete)
+        except click.UsageError as error:
+            errors.append(f"{location}: {error.format_message()}")
+    assert not errors, "\n".join(errors)
+
+
+def test_every_setting_is_described() -> None:
+    described = re.findall(r"^\| `(\w+)` \| `.+` \| .+ \|$", render_settings(), re.M)
+    assert described == [item.name for item in fields(NodeConfig)]
+
+
+def test_every_dependency_has_its_reason_and_license() -> None:
+    parser = configparser.ConfigParser()
+    parser.read(ROOT / "setup.cfg", "utf-8")
+    requirements = "\n".join([parser["options"]["install_requires"], *parser["options.extras_require"].values()])
+    decisions = (ROOT / "docs" / "development" / "decisions.md").read_text("utf-8")
+    documented = re.findall(r"^\| ([a-z0-9-]+) (?:\| [^|\n]+ ){3}\|$", decisions, re.M)
+    assert set(re.findall(r"^[a-z0-9-]+", requirements, re.M)) - set(documented) == set()
