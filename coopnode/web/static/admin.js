@@ -1,5 +1,5 @@
-// Saves a quantity as soon as it has been changed, without reloading the page, and prints what is made for it.
-// Without this script each quantity has a button, and the browser's own menu prints.
+// Autosaves stock quantities without reloading the page, and enables print buttons.
+// Without JavaScript, each quantity has a submit button and printing uses the browser menu.
 "use strict";
 document.documentElement.classList.add("scripted");
 const told = document.getElementById("told");

@@ -1,5 +1,5 @@
-// Opens a list from a link, and keeps a plan at hand on the way: its ticks, and its address for a reload.
-// A list stands behind the "#", which no browser sends: so it is asked for with a form.
+// Opens a shopping list from a link, and preserves a trip's checkboxes and URL across reloads.
+// The list is in the URL fragment, which browsers never send, so it is submitted with a form.
 "use strict";
 const opened = document.querySelector("form[data-opens]");
 const [list, said] = location.hash.slice(1).split("?");
@@ -26,7 +26,7 @@ if (plan) {
       localStorage.setItem(place, JSON.stringify([...ticked]));
     });
   }
-  // Whoever waits for some seconds sees that something is going on.
+  // Show progress during requests that take several seconds.
   const proving = plan.querySelector("[data-busy]");
   proving?.form.addEventListener("submit", ({ submitter }) => {
     if (submitter === proving) proving.textContent = proving.dataset.busy;

@@ -1,5 +1,5 @@
-// What every page does better with a script: moments in the reader's own time zone, and "use my position".
-// Without it moments say that they are UTC, and a place is typed.
+// Progressive enhancement for all pages: local time zones and "Use my location".
+// Without JavaScript, times are shown in UTC and the location is entered manually.
 "use strict";
 const speaks = { en: "en-GB" }[document.documentElement.lang] ?? document.documentElement.lang;
 const DAY = { day: "numeric", month: "short", year: "numeric" };
@@ -12,12 +12,12 @@ for (const time of document.querySelectorAll("time")) {
   time.textContent = (isDay ? days : moments).format(new Date(time.dateTime));
 }
 
-// On a phone the way to the other pages is a line that can be moved: show the part where the reader is.
+// On phones the navigation scrolls horizontally: scroll the current page into view.
 for (const here of document.querySelectorAll(".top nav [aria-current], .tabs [aria-current]")) {
   here.scrollIntoView({ block: "nearest", inline: "center" });
 }
 
-// How many things are in the cart: the pages are the same for everybody, so the browser remembers it.
+// Pages are cached for all visitors, so the cart count is stored in the browser.
 const cart = document.getElementById("cart");
 if (cart && navigator.cookieEnabled) {
   const told = document.querySelector("[data-items]");
@@ -27,19 +27,19 @@ if (cart && navigator.cookieEnabled) {
   badge.hidden = !Number(badge.textContent);
 }
 
-// Where an answer is awaited, look again after a while, unless the reader has begun to do something.
+// Reload while a response is pending, unless the user has started interacting.
 if (document.querySelector("[data-again]")) {
   const timer = setTimeout(() => location.replace(location.pathname), 8_000);
   document.querySelector("main").addEventListener("click", () => clearTimeout(timer), { once: true });
 }
 
-// Countries by their names; without a script they have two letters.
+// Replace two-letter country codes with localized names.
 for (const one of document.querySelectorAll("[data-countries] option:not([value])")) {
   one.value = one.text;
   one.text = new Intl.DisplayNames([speaks], { type: "region" }).of(one.value);
 }
 
-// Browsers tell where they are only to pages that nobody on the way can change.
+// Geolocation is only available in secure contexts.
 for (const button of document.querySelectorAll("button[data-locate]")) {
   if (!isSecureContext || !navigator.geolocation) continue;
   const told = document.getElementById(button.getAttribute("aria-describedby"));
@@ -48,7 +48,7 @@ for (const button of document.querySelectorAll("button[data-locate]")) {
     button.disabled = true;
     navigator.geolocation.getCurrentPosition(
       ({ coords }) => {
-        // Three decimals are some hundred metres: near enough to shop, and not the house.
+        // Three decimals is about 100 m: precise enough for search without identifying an address.
         button.form.elements.near.value = `${coords.latitude.toFixed(3)}, ${coords.longitude.toFixed(3)}`;
         button.disabled = false;
         button.form.requestSubmit();
