@@ -75,7 +75,7 @@ async def test_pagination_returns_every_result_once(node: RunningNode) -> None:
 async def test_single_resources_are_fetched_by_id(node: RunningNode) -> None:
     status = await call_client(node, lambda api: api.get_status())
     for sku in SPECIAL_SKUS:
-        assert (await call_client(node, lambda api, sku=sku: api.listing(status.member, sku))).sku == sku  # type: ignore[misc]
+        assert (await call_client(node, lambda api, sku=sku: api.get_listing(status.member, sku))).sku == sku  # type: ignore[misc]
     assert (await call_client(node, lambda api: api.get_member(status.member))).name == "Anna"
     assert [member.name for member in await call_client(node, lambda api: list(api.list_members()))] == ["Anna"]
     poll = await node.perform(governance_operations.create_proposal, title="Van", window_ms=60_000)

@@ -116,7 +116,9 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
             sections.add_section_item, front="corner", section="Tools", member="anna", sku="H-1", text="Heavy"
         )
         share = SellerOrderDraft(node.node.context.member_id, (("H-1", 2),), PriceLimit(10_000, "EUR"))
-        await node.perform(checkout.check_out, link=ORDER_TOKEN, shares=[share], person={"name": "Gil"}, where={})
+        await node.perform(
+            checkout.check_out, access_token=ORDER_TOKEN, drafts=[share], customer={"name": "Gil"}, destination={}
+        )
         (hammer,) = (await node.json("/api/v1/products?q=hammer"))["products"]
         yield PopulatedCoop(node, poll, decided, hammer["number"], await _open_room(node))
 

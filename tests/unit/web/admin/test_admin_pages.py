@@ -190,7 +190,7 @@ ATTACKS = {
     "origin on another port": ("check_origin", {"Origin": "http://127.0.0.1:1"}, {}),
     "cross-site request": ("check_origin", {"Sec-Fetch-Site": "cross-site"}, {}),
     "null origin": ("check_origin", {"Origin": "null"}, {}),
-    "forged CSRF token": ("check_form", {}, {"form": "0" * 64}),
+    "forged CSRF token": ("check_csrf_token", {}, {"form": "0" * 64}),
     "DNS rebinding": (
         "check_host",
         {"Host": "elsewhere.example", "Origin": "http://elsewhere.example"},

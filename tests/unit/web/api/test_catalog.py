@@ -434,14 +434,14 @@ async def test_applications_reject_cross_site_content_types(solo_node: RunningNo
 
 async def test_internal_error_leaks_no_details(solo_node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail(*_: Any) -> None:
-        raise RuntimeError("the secret is 42")
+        raise RuntimeError("the secret is hunter2")
 
     monkeypatch.setattr(solo_node.node.indexer, "search", fail)
     monkeypatch.setattr(solo_node.node.indexer.index, "search_products", fail)
     for path in ("/api/v1/listings", "/"):
         response = await solo_node.get(path)
         assert response.status == 500
-        assert "42" not in response.text
+        assert "hunter2" not in response.text
     assert_problem(await solo_node.get("/api/v1/listings"), 500, "internal")
 
 

@@ -88,7 +88,7 @@ async def test_failed_export_does_not_look_complete(node: RunningNode, monkeypat
     def fail(*_: Any) -> None:
         raise RuntimeError("on purpose")
 
-    monkeypatch.setattr("coopnode.catalog.queries.Shelf.listings_after", fail)
+    monkeypatch.setattr("coopnode.catalog.queries.CatalogReader.list_listings_after", fail)
     with pytest.raises(aiohttp.ClientError):
         await export_rows(node)
     assert (await node.request("HEAD", EXPORT)).status == 200

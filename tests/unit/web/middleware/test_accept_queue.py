@@ -73,7 +73,7 @@ async def test_queued_connection_is_eventually_served(proxy: FakeProxy) -> None:
     assert await proxy.read_responses() == [FLOOD]
 
 
-@pytest.mark.parametrize("bound", ["MAX_IN_LINE", "MAX_WAITING"])
+@pytest.mark.parametrize("bound", ["MAX_QUEUED_PER_CLIENT", "MAX_DELAYED_CONNECTIONS"])
 async def test_full_queue_responds_with_429(proxy: FakeProxy, monkeypatch: pytest.MonkeyPatch, bound: str) -> None:
     monkeypatch.setattr(accept_queue, bound, 2)
     assert sum(proxy.is_queued(FLOOD) for _ in range(BURST_CONNECTIONS + 3)) == 3

@@ -40,8 +40,8 @@ class FakeRequest(SimpleNamespace):
 NODE = cast(
     Any,
     SimpleNamespace(
-        core=SimpleNamespace(
-            world=Environment(), config=SimpleNamespace(workers=0), scope=SimpleNamespace(replica=ReplicaMode.FULL)
+        context=SimpleNamespace(
+            env=Environment(), config=SimpleNamespace(workers=0), scope=SimpleNamespace(replica=ReplicaMode.FULL)
         )
     ),
 )

@@ -99,11 +99,11 @@ def test_notifications_resume_after_viewing_and_stop_on_removal(room_coop: RoomE
     room_coop.perform("solar", room, "say", {"text": "One"})
     room_coop.net.run_operation("bakery", room_operations.mark_room_seen, room=room, seat=1)
     room_coop.perform("solar", room, "say", {"text": "Two"})
-    to_guest = [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.to]
+    to_guest = [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.recipient]
     assert to_guest == ["invited", "said", "said"]
     room_coop.perform("bakery", room, "remove", {"who": "Gil"})
     room_coop.perform("solar", room, "say", {"text": "Three"})
-    assert [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.to] == [
+    assert [message.body["step"] for message in due_notifications(room_coop, "bakery") if message.recipient] == [
         "invited",
         "said",
         "said",

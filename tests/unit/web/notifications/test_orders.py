@@ -202,14 +202,17 @@ async def test_operator_can_send_test_notifications(
         hook, mail = await scheduler.send_test_notification(node.node)
     assert "status 500" in hook["why"]
     assert "did not accept the email: SMTPConnectError" in mail["why"]
-    assert smtp.received[0]["Subject"] == "anna: this is a test. You will be notified of votes and orders this way."
+    subject = smtp.received[0]["Subject"].lstrip()  # the parser keeps the space of a fold right after the colon
+    assert subject == "anna: this is a test. You will be notified of votes and orders this way."
 
 
 async def test_guest_gets_localized_updates_after_opting_in(market: OrderEnvironment, smtp: FakeSmtpServer) -> None:
     configure(market, "bert", **mail_settings(smtp))
     share = SellerOrderDraft(market.net["anna"].member_id, (("salt", 1),), PriceLimit(10_000, "EUR"))
     customer, where = {"name": "Dora", "email": "dora@example.org"}, {"language": "de-CH"}
-    market.post.execute("bert", checkout.check_out, link="28-signs", shares=[share], person=customer, where=where)
+    market.post.execute(
+        "bert", checkout.check_out, access_token="28-signs", drafts=[share], customer=customer, destination=where
+    )
     assert market.list_orders("bert", side="buyer")["total"] == 0, "guest orders are not listed as the member's"
     async with running_notifier(market, "bert") as node:
         await wait_until(lambda: len(smtp.received) == 1)
@@ -238,7 +241,9 @@ def test_opt_in_emails_are_limited_per_address_and_day(market: OrderEnvironment,
     def order(number: int, email: str) -> GuestEmailConsent:
         link = f"{number}"
         market.net.clock.tick()
-        market.post.execute("bert", checkout.check_out, link=link, shares=[share], person={"email": email}, where={})
+        market.post.execute(
+            "bert", checkout.check_out, access_token=link, drafts=[share], customer={"email": email}, destination={}
+        )
         core = market.net["bert"].context
         return core.database.read(
             lambda tables: tables.notifications.get_email_consent(checkout.hash_access_token(link))

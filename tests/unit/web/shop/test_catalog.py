@@ -219,7 +219,7 @@ async def test_member_content_is_escaped(coop: LocalCoop) -> None:
 async def test_search_query_is_escaped(solo_node: RunningNode) -> None:
     page = parse_page(await solo_node.get("/?q=%22%3E%3Cscript%3E%E2%80%AE%00"))
     assert page.attribute_values("input", "value") == ['"><script>']
-    assert "No results found" in page.text
+    assert "No results for" in page.text
 
 
 async def test_search_pagination(solo_node: RunningNode) -> None:
@@ -293,7 +293,7 @@ async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> 
     async with running_node(coop.add_node("Solo & Co")) as node:
         for path in ("/", "/?q=x", "/members", "/votes", "/about", "/policy", "/minutes"):
             page = parse_page(await node.get(path))
-            assert "has not joined a co-op yet" in page.text
+            assert "is not part of a co-op yet" in page.text
             assert "coopnode coop create" in page.text
             assert "coopnode coop join INVITATION" in page.text
             assert "Solo & Co" in page.text
@@ -307,7 +307,7 @@ async def test_pages_without_a_coop_show_setup_instructions(coop: LocalCoop) -> 
         ("/listing/zz/x", 404, "40 hex digits"),
         ("/members/" + "00" * 20, 404, "Member not found"),
         ("/members?offset=-1", 400, "an integer from 0 to 1000000"),
-        ("/?q=" + "a" * 501, 400, "at most 500 characters"),
+        ("/?q=" + "a" * 501, 400, "(maximum 500)"),
         ("/?q=%ff", 400, "not percent-encoded UTF-8"),
     ],
 )

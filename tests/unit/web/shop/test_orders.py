@@ -107,7 +107,7 @@ async def test_page_shows_shipments_messages_and_payments(shop: RunningNode) -> 
     await guest.post(order_path, {"order": thread_id, "step": "receive", "parcel": "1"})
     assert "You have received all items" in (await guest.page(order_path)).text
     lines = {"order": thread_id, "step": "return", "packs0": "1", "text": "Too much"}
-    assert "why" in parse_page(await guest.post(order_path, lines | {"text": ""}), 400).text
+    assert "and a reason" in parse_page(await guest.post(order_path, lines | {"text": ""}), 400).text
     assert (await guest.post(order_path, lines)).status == 303
     await guest.post(order_path, {"order": thread_id, "step": "dispute", "text": "One bag is open"})
     assert "One bag is open" in (await guest.page(order_path)).text
