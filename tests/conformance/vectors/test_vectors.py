@@ -15,7 +15,7 @@ from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p import messages
-from tests.conformance import adapters, reference
+from tests.conformance import adapters, reference, spec
 from tests.conformance.vectors import builders, generate
 from tests.unit.protocol import reference_tally
 
@@ -29,7 +29,6 @@ VECTORS: list[tuple[str, Vector]] = [
     for name, file in sorted(FILES.items())
     for vector in file["vectors"]
 ]
-README = generate.README.read_text()
 
 # Rejection reasons that cannot be derived from the input bytes alone, and what each depends on.
 STATEFUL_REASONS = {
@@ -71,7 +70,7 @@ def test_implementation_gives_expected_verdict(
 
 def test_vector_files_match_generator_output() -> None:
     generated = generate.render_files()
-    assert set(generated) == {generate.README, *generate.VECTORS_DIR.glob("*.json")}
+    assert set(generated) == {*spec.SPEC_DIR.glob("*.md"), *generate.VECTORS_DIR.glob("*.json")}
     changed = [path.name for path, text in generated.items() if path.read_text() != text]
     assert not changed, f"run tests/conformance/vectors/generate.py: {changed}"
 
@@ -98,41 +97,39 @@ def test_every_kind_has_a_valid_vector() -> None:
 
 
 def test_operations_table_is_complete() -> None:
-    listed = re.findall(r"^\| `(\w+)` \| [0-9]", (generate.VECTORS_DIR / "README.md").read_text(), re.MULTILINE)
+    listed = re.findall(r"^\| `(\w+)` \| \[", (generate.VECTORS_DIR / "README.md").read_text(), re.MULTILINE)
     assert (
         set(listed) == set(adapters.OPERATIONS) == set(reference.OPERATIONS) == {vector["op"] for _, vector in VECTORS}
     )
 
 
-def read_spec_table(section: str) -> list[list[str]]:
-    """Return the rows of the first table in a section of the specification."""
-    part = README.split(f"{section}\n", 1)[1]
-    part = re.split(r"^##", part, maxsplit=1, flags=re.MULTILINE)[0]
-    rows = [[cell.strip() for cell in line.strip("|").split(" | ")] for line in part.splitlines() if line[:1] == "|"]
-    return rows[2:]
-
-
 def test_spec_lists_every_limit() -> None:
-    documented = {row[0].strip("| "): int(row[1]) for row in read_spec_table("### 1.3 Limits")}
+    documented = {row[0]: int(row[1]) for row in spec.read_table("encoding.md", "Limits")}
     assert documented == {name: value for name, value in vars(limits).items() if name.isupper()}
 
 
 def test_spec_lists_every_rejection_reason() -> None:
-    rows = read_spec_table("## 12 Reasons")
-    assert [row[0].strip("`| ") for row in rows] == [reason.value for reason in RejectionReason]
-    headings = set(re.findall(r"^##+ ([0-9.]+) ", README, re.MULTILINE))
-    assert {row[2] for row in rows} <= headings
+    rows = spec.read_table("encoding.md", "Rejection reasons")
+    assert [row[0] for row in rows] == [reason.value for reason in RejectionReason]
+    cited = {re.sub(r"\[(\S+) §(\S+)\].*", r"\1 \2", row[2]).replace("section", "encoding.md") for row in rows}
+    assert cited <= spec.list_sections()
 
 
 def test_spec_lists_every_message() -> None:
-    rows = [row for row in read_spec_table("### 9.3 Messages") if row[0].strip("| ").isdigit()]
-    assert {int(row[0].strip("| ")): row[1] for row in rows} == {
+    assert {int(row[0]): row[1] for row in spec.read_table("gossip.md", "Message types")} == {
         number: getattr(kind, "__name__", "") for number, kind in messages.MESSAGE_TYPES.items()
     }
 
 
-def test_docstrings_cite_existing_sections() -> None:
-    headings = set(re.findall(r"^##+ ([0-9.]+) ", README, re.MULTILINE))
-    for path in (generate.ROOT / "coopnode" / "protocol").rglob("*.py"):
-        cited = re.findall(r"(?:[Ss]pec|[Ss]pecification, sections?) ([0-9]+(?:\.[0-9]+)*)", path.read_text())
-        assert set(cited) <= headings, path.name
+def test_spec_links_resolve() -> None:
+    for path in [*spec.SPEC_DIR.glob("*.md"), generate.VECTORS_DIR / "README.md"]:
+        for name, anchor in re.findall(r"\]\(([\w./-]+)(?:#([\w-]+))?\)", path.read_text("utf-8")):
+            headings = re.findall(r"^#+ (.*)", (path.parent / name).read_text("utf-8"), re.MULTILINE)
+            anchors = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+            assert not anchor or anchor in anchors, f"{path.name}: {name}#{anchor}"
+
+
+def test_docstrings_cite_existing_documents() -> None:
+    documents = {path.name for path in spec.SPEC_DIR.glob("*.md")}
+    for path in (generate.ROOT / "coopnode").rglob("*.py"):
+        assert set(re.findall(r"protocol/spec/([\w-]+\.md)", path.read_text())) <= documents, path

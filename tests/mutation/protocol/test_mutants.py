@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from pathlib import Path
 
 import pytest
 
 from coopnode.simulator import runner
+from tests.conformance import spec
 from tests.mutation.protocol import __main__
 from tests.mutation.protocol.__main__ import run_mutant
 from tests.mutation.protocol.mutants import MUTANTS, Mutant
 from tests.unit.simulator.quick import SHORT_SCENARIOS
 
 ROOT = Path(__file__).resolve().parents[3]
-SECTIONS = set(re.findall(r"^#{2,3} (\d+(?:\.\d+)?) ", (ROOT / "protocol" / "README.md").read_text("utf-8"), re.M))
+SECTIONS = spec.list_sections()
 
 
 def format_mutant_id(mutant: Mutant) -> str:
@@ -47,7 +47,7 @@ def test_short_scenarios_exist() -> None:
 
 
 def make_mutant(name: str, text: str, replacement: str, scenario: str) -> Mutant:
-    return Mutant(name, "coopnode/protocol/catalog/head.py", text, replacement, "8.4", True, (scenario,))
+    return Mutant(name, "coopnode/protocol/catalog/head.py", text, replacement, "catalog.md 3.4", True, (scenario,))
 
 
 def test_invariant_violation_counts_as_caught() -> None:

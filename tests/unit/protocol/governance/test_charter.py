@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,21 +10,17 @@ import pytest
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import charter
 from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES, RULE_BOUNDS, VotingRule
+from tests.conformance import spec
 from tests.unit.protocol.builders import make_coop, raises_rejection
 
 VALID_RULE = DEFAULT_RULES[charter.ORDINARY]
 
 
-def read_spec_table(heading: str) -> list[list[str]]:
-    """Return the cells of the first table under a specification heading, without backticks."""
-    text = (Path(__file__).parents[4] / "protocol" / "README.md").read_text("utf-8")
-    table = text.split(f"\n### {heading}\n")[1].split("\n\n|")[1].split("\n\n")[0]
-    return [[cell.strip(" `") for cell in line.split("|")[1:-1]] for line in table.splitlines()[2:]]
-
-
 def test_defaults_match_specification() -> None:
     documented = {}
-    for name, notice, window, quorum, threshold, timelock, *_ in read_spec_table("10.7 Charter"):
+    for name, notice, window, quorum, threshold, timelock, *_ in spec.read_table(
+        "consensus.md", "Default voting rules"
+    ):
         days = [int(cell) * DAY_MS for cell in (notice, window, timelock)]
         shares = [round(float(cell) * 100) for cell in (quorum, threshold)]
         documented[name] = VotingRule(days[0], days[1], shares[0], shares[1], days[2])

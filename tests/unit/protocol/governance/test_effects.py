@@ -13,14 +13,14 @@ from coopnode.protocol.governance.charter import DAY_MS, DEFAULT_RULES
 from coopnode.protocol.governance.polls import PollResult
 from coopnode.protocol.governance.state import PolicyEntry
 from coopnode.protocol.limits import MAX_POLICY_PARAMETERS
+from tests.conformance import spec
 from tests.unit.protocol.builders import CoopHarness, derive_bytes, make_coop, make_member, raises_rejection
-from tests.unit.protocol.governance.test_charter import read_spec_table
 
 # Validation
 
 
 def test_specification_lists_every_effect() -> None:
-    assert [row[0] for row in read_spec_table("11.13 Effects")] == list(effects.EFFECTS)
+    assert [row[0] for row in spec.read_table("voting.md", "Effects")] == list(effects.EFFECTS)
 
 
 @pytest.mark.parametrize(

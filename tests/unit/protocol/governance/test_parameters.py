@@ -8,13 +8,13 @@ from coopnode.protocol.catalog import quota
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.parameters import PARAMETERS
+from tests.conformance import spec
 from tests.unit.protocol.builders import raises_rejection
-from tests.unit.protocol.governance.test_charter import read_spec_table
 
 
 def test_parameters_match_specification() -> None:
-    documented = {row[0]: row[1:] for row in read_spec_table("10.8 Policy")}
-    assert documented.pop("quota_...") == ["", "5.5", "", "number", "quotas"]
+    documented = {row[0]: row[1:] for row in spec.read_table("consensus.md", "Policy parameters")}
+    assert documented.pop("quota_...") == ["", "[catalog.md](catalog.md)", "", "number", "quotas"]
     for name, (default, bounds, step, decision, meaning) in documented.items():
         parameter = PARAMETERS[name]
         assert default == str(parameter.default), name

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,10 +11,10 @@ import pytest
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import EVENT_SCHEMAS, OrderEventKind
+from tests.conformance import spec
 from tests.conformance.reference import RejectionError, orders
 from tests.unit.protocol.builders import raises_rejection
 
-SPEC_TEXT = (Path(__file__).parents[4] / "protocol" / "README.md").read_text()
 LINES = [[0, 2]]
 LINE = {"sku": "flour", "title": "Flour", "packs": 6, "each_minor": 250}
 REQUIRED_FIELDS: dict[OrderEventKind, dict[str, Any]] = {
@@ -226,7 +225,7 @@ def test_customer_details_are_all_optional() -> None:
 
 
 def test_spec_lists_every_event_and_field() -> None:
-    section = SPEC_TEXT.split("### 14.2 Steps\n", 1)[1].split("These maps have more fields", 1)[0]
+    section = spec.read_section("orders.md", "Events")
     documented: dict[str, dict[str, bool]] = {}
     for row in re.findall(r"^\| .*\|$", section, re.MULTILINE)[1:]:
         step, field = (cell.strip() for cell in row.split("|")[1:3])

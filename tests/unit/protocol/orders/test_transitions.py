@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from itertools import product
-from pathlib import Path
 
 import pytest
 
@@ -12,9 +11,8 @@ from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders import transitions
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.protocol.orders.transitions import TRANSITIONS, OrderSide, OrderStatus, StatusRule
+from tests.conformance import spec
 from tests.unit.protocol.builders import raises_rejection
-
-SPEC_TEXT = (Path(__file__).parents[4] / "protocol" / "README.md").read_text()
 
 
 @pytest.mark.parametrize(("side", "step", "status"), list(product(OrderSide, OrderEventKind, OrderStatus)))
@@ -41,9 +39,9 @@ def test_order_starts_with_buyers_quote_request() -> None:
 
 
 def test_transition_table_matches_spec() -> None:
-    section = SPEC_TEXT.split("### 14.3 Turns\n", 1)[1].split("\n### ", 1)[0]
+    section = spec.read_section("orders.md", "State transitions")
     rows = [[cell.strip() for cell in row.split("|")[1:-1]] for row in section.splitlines() if row.startswith("| ")]
-    target_labels = {StatusRule.UNCHANGED: "the same", StatusRule.FROM_QUANTITIES: "by goods"}
+    target_labels = {StatusRule.UNCHANGED: "unchanged", StatusRule.FROM_QUANTITIES: "derived"}
     assert rows[1:] == [
         [
             side.value,
