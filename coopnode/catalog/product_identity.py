@@ -53,7 +53,7 @@ _STOP_WORDS = frozenset(
 """Words that do not help to identify a product."""
 _CANONICAL_SPELLINGS = {
     "grey": "gray",
-    "color": "color",
+    "colour": "color",
     "litre": "l",
     "liter": "l",
     "litres": "l",

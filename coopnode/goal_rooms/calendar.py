@@ -33,7 +33,7 @@ from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
 
 MEDIA_TYPE = calendar.MEDIA_TYPE
-CALENDAR_TOKEN_KEY = "dates_link"
+CALENDAR_TOKEN_KEY = "dates_link"  # noqa: S105 (the name of a key, not a secret)
 """Key in `meta` for the encrypted calendar token."""
 _ENCRYPTION_CONTEXT = "link of the member's calendar"
 

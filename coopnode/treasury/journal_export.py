@@ -47,7 +47,7 @@ def export_journal(
             for account in dict.fromkeys((TREASURY_ACCOUNT, *CONTRA_ACCOUNTS.values()))
         ] + [""]
     for entry in ordered:
-        payee, text = _sanitize(get_payee(entry)) or "somebody", _sanitize(_get_description(entry))
+        payee, text = _sanitize(get_payee(entry)) or "unknown", _sanitize(_get_description(entry))
         header = f'"{payee}" "{text}"' if export_format is JournalFormat.BEANCOUNT else f"{payee} | {text}"
         lines += [
             f"{_format_date(entry)} * {header}",

@@ -260,14 +260,14 @@ def _matches_multiword_or_typo(term: QueryTerm, form: TermForm, field_words: Set
 def _describe_matches(terms: Sequence[QueryTerm], percents: Sequence[int]) -> str:
     exact = [f"'{term.word}'" for term, percent in zip(terms, percents, strict=True) if percent == 100]
     similar = [f"'{term.word}'" for term, percent in zip(terms, percents, strict=True) if 0 < percent < 100]
-    phrases = [f"{', '.join(exact)} {'stands' if len(exact) == 1 else 'stand'}"] if exact else []
+    phrases = [f"{', '.join(exact)} {'appears' if len(exact) == 1 else 'appear'}"] if exact else []
     if similar:
         phrases.append(f"a word similar to {', '.join(similar)} appears")
     text = " and ".join(phrases)
     return text[0].upper() + text[1:]
 
 
-# Tie-breaking
+# Tie-break keys for equal scores
 
 
 def derive_daily_seed(block_id: bytes, day: int) -> int:

@@ -1,7 +1,7 @@
 """Multilingual thesaurus of everyday products: "bread rolls", "Brötchen", "Semmeln", "petits pains".
 
-Text is segmented by longest match, so "oat milk" is one concept and not a kind of milk. The data is in `synonyms.txt` and
-`qualities.txt`, whose headers describe the format.
+Text is segmented by longest match, so "oat milk" is one concept and not a kind of milk. The data is in `synonyms.txt`
+and `qualities.txt`, whose headers describe the format.
 """
 
 from __future__ import annotations

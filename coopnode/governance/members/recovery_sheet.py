@@ -10,27 +10,47 @@ from html import escape
 
 import segno
 
-_TEMPLATE = (
-    '<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n<meta name="referrer" '
-    'content="no-referrer">\n<title>Recovery key for {name}</title>\n<style>\nbody {{ font: 12pt/1.5 '
-    "sans-serif; max-width: 17cm; margin: 1cm auto; color: #000; background: #fff }}\nh1 {{ font-size: 18pt "
-    "}}\ndt {{ font-weight: bold }}\ndd {{ margin: 0 0 .6em; overflow-wrap: anywhere }}\n.key {{ font: bold "
-    "15pt/1.6 monospace; border: 2px solid; padding: .4em .6em }}\nsvg {{ width: 5.5cm; height: 5.5cm "
-    "}}\ncode {{ font-size: 10.5pt }}\n@media print {{ .screen {{ display: none }} }}\n</style>\n<p "
-    'class="screen"><strong>Print this page, then delete the file.</strong></p>\n<h1>Recovery key for '
-    "{name}</h1>\n<p "
-    'class="key">{key}</p>\n{code}\n<dl>\n<dt>Member</dt><dd>{name}<br><code>{member}</code></dd>\n<dt>Co-op</dt><dd>{coop}</dd>\n<dt>Printed</dt><dd>{day}. '
-    "Creating a new recovery key invalidates this one.</dd>\n</dl>\n<h2>Keep this sheet safe</h2>\n<p>Anyone "
-    "who has this sheet can take over your membership. Store it securely, away from the machine.</p>\n<h2>If "
-    "you lose the machine</h2>\n<ol>\n<li>Install coopnode on another machine and run <code>coopnode "
-    "init</code>.</li>\n<li>Ask any member of the co-op for an invitation.</li>\n<li>Run <code>coopnode key "
-    "regain INVITATION {member} --recovery --sheet new.html</code>, then enter or scan the "
-    "key\nabove.</li>\n<li>Print new.html, which replaces this sheet, and run <code>coopnode "
-    "run</code>.\nYour catalog is restored from the other members.</li>\n</ol>\n<p>If you have a backup, run "
-    "<code>coopnode restore FILE</code> instead. This sheet then stays valid.</p>\n<h2>If your keys may have "
-    "been copied</h2>\n<p>Run <code>coopnode key rotate --recovery</code> on your node, then enter the key "
-    "above.\nThis revokes the copied keys.</p>\n</html>\n"
-)
+_TEMPLATE = """<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="referrer" content="no-referrer">
+<title>Recovery key for {name}</title>
+<style>
+body {{ font: 12pt/1.5 sans-serif; max-width: 17cm; margin: 1cm auto; color: #000; background: #fff }}
+h1 {{ font-size: 18pt }}
+dt {{ font-weight: bold }}
+dd {{ margin: 0 0 .6em; overflow-wrap: anywhere }}
+.key {{ font: bold 15pt/1.6 monospace; border: 2px solid; padding: .4em .6em }}
+svg {{ width: 5.5cm; height: 5.5cm }}
+code {{ font-size: 10.5pt }}
+@media print {{ .screen {{ display: none }} }}
+</style>
+<p class="screen"><strong>Print this page, then delete the file.</strong></p>
+<h1>Recovery key for {name}</h1>
+<p class="key">{key}</p>
+{code}
+<dl>
+<dt>Member</dt><dd>{name}<br><code>{member}</code></dd>
+<dt>Co-op</dt><dd>{coop}</dd>
+<dt>Printed</dt><dd>{day}. Creating a new recovery key invalidates this one.</dd>
+</dl>
+<h2>Keep this sheet safe</h2>
+<p>Anyone who has this sheet can take over your membership. Store it securely, away from the machine.</p>
+<h2>If you lose the machine</h2>
+<ol>
+<li>Install coopnode on another machine and run <code>coopnode init</code>.</li>
+<li>Ask any member of the co-op for an invitation.</li>
+<li>Run <code>coopnode key recover INVITATION {member} --recovery --sheet new.html</code>, then enter or scan
+the key above.</li>
+<li>Print new.html, which replaces this sheet, and run <code>coopnode run</code>.
+Your catalog is restored from the other members.</li>
+</ol>
+<p>If you have a backup, run <code>coopnode restore FILE</code> instead. This sheet then stays valid.</p>
+<h2>If your keys may have been copied</h2>
+<p>Run <code>coopnode key rotate --recovery</code> on your node, then enter the key above.
+This revokes the copied keys.</p>
+</html>
+"""
 
 
 def render_recovery_sheet(*, name: str, member: str, recovery: str, day: str, coop: str = "", coop_id: str = "") -> str:

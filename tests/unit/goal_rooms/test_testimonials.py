@@ -149,7 +149,7 @@ def test_invalid_author_subject_or_text_is_rejected(room_env: RoomEnvironment) -
     room_env.perform("bakery", room, "close", {"result": "reached", "why": "it worked"})
     with pytest.raises(InvalidInputError, match="is a guest"):
         room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="Gil")
-    with pytest.raises(NotFoundError, match="No participant is named 'bakery'. Participants: solar, Gil"):
+    with pytest.raises(NotFoundError, match=r"No participant is named 'bakery'\. Participants: solar, Gil"):
         room_env.post.execute("bakery", testimonial_operations.write_testimonial, room=room, who="bakery")
     with pytest.raises(InvalidInputError, match="could not be saved: 'text'"):
         room_env.post.execute(

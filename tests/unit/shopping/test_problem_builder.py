@@ -145,7 +145,8 @@ def test_single_seller_cannot_inflate_item_value(
         return problem_builder.build_trip_problem([match], find, TripOptions(HOME), FRIDAY)
 
     assert problem_for(inflated).problem.demands == problem_for(normal).problem.demands
-    assert (problem_for(normal).departure, problem_for(inflated).departure) == (FRIDAY, datetime(2027, 3, 15, 8, 0)), (
+    monday = datetime(2027, 3, 15, 8, 0)  # noqa: DTZ001
+    assert (problem_for(normal).departure, problem_for(inflated).departure) == (FRIDAY, monday), (
         "the trip is not planned around the overpriced shop's hours"
     )
 

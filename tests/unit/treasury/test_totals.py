@@ -88,7 +88,8 @@ def store(tmp_path: Path) -> Database:
 
 
 def test_stored_totals_match_full_recomputation(store: Database) -> None:
-    rng, expected_accounts, membership = random.Random(8), {member_id: {} for member_id in MEMBERS}, fake_membership()  # type: tuple[Any, Books, Any]
+    rng, membership = random.Random(8), fake_membership()
+    expected_accounts: AccountsByMember = {member_id: {} for member_id in MEMBERS}
     core: Any = SimpleNamespace(membership=membership)
     for _ in range(60):
         author = rng.choice(MEMBERS)

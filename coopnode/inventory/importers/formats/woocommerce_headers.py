@@ -21,7 +21,7 @@ _TRANSLATIONS = {
         "publikováno|yayımlanmış|опубликован"
     ),
     "visibility in catalog": (
-        "sichtbarkeit im katalog|katalogsichtbarkeit|visibilité dans le catalog|visibilidad en el catálogo|"
+        "sichtbarkeit im katalog|katalogsichtbarkeit|visibilité dans le catalogue|visibilidad en el catálogo|"
         "visibilità nel catalogo|zichtbaarheid in catalogus|widoczność w katalogu|visibilidade no catálogo|"
         "synlighet i katalog|synlighed i katalog|viditelnost v katalogu|katalogda görünürlük|видимость в каталоге"
     ),

@@ -84,7 +84,7 @@ def shops(tmp_path: Path) -> Iterator[SearchHarness]:
         ("4006381333931", "bolt"),
         ("933 8 40", "bolt"),
         ("933840", "bolt"),
-        ("color:blue", "bolt"),
+        ("colour:blue", "bolt"),
         ('Colour:"Blue"', "bolt"),
         ("brand:mühle 405", "flour"),
         ("mehl 405", "flour"),
@@ -104,7 +104,7 @@ def test_phrase_requires_exact_word_order(shops: SearchHarness) -> None:
 
 def test_unknown_attribute_filter_is_treated_as_text(shops: SearchHarness) -> None:
     assert shops.search_skus("hexagon:nut") == ["nut"]
-    assert shops.search_skus("color:purple bolt") == [], "the attribute exists but has no such value"
+    assert shops.search_skus("colour:purple bolt") == [], "the attribute exists but has no such value"
 
 
 def test_query_is_relaxed_when_no_listing_has_all_words(shops: SearchHarness) -> None:
@@ -124,7 +124,7 @@ def test_query_is_relaxed_when_no_listing_has_all_words(shops: SearchHarness) ->
         (SearchQuery(category=("Hardware", "Fasteners", "Nuts")), {"nut"}),
         (SearchQuery(category=("Fasteners",)), set()),
         (SearchQuery(brand="ironside"), {"bolt", "nut"}),
-        (SearchQuery(attributes=(("thread", "m8"), ("color", "Blue"))), {"bolt"}),
+        (SearchQuery(attributes=(("thread", "m8"), ("colour", "Blue"))), {"bolt"}),
         (SearchQuery(price_from=250, price_to=300), {"nut", "flour"}),
         (SearchQuery(price_to=100), {"spelt"}),
         (SearchQuery(price_from=1, currency="USD"), set()),
@@ -388,9 +388,8 @@ def test_facets_count_remaining_results(shops: SearchHarness) -> None:
     shops.set_quantity("bert", "flour", 0)
 
     def facet_counts(**options: object) -> dict[str, dict[str, int]]:
-        return {
-            facet.name: {item.value: item.count for item in facet.counts} for facet in shops.search(**options).facets
-        }  # type: ignore[arg-type]
+        facets = shops.search(**options).facets  # type: ignore[arg-type]
+        return {facet.name: {item.value: item.count for item in facet.counts} for facet in facets}
 
     all_counts = facet_counts()
     assert all_counts["category"] == {"Hardware": 2, "Food": 2}

@@ -398,10 +398,10 @@ from coopnode.catalog.search.index import SearchIndex
 from coopnode.protocol.encoding import encode
 bolt = encode({"title": "bolt"})
 index = SearchIndex(Path(sys.argv[1]))
-index.put(b"A" * 20, [(b"1", bolt)], fresh=True)
+index.add_listings(b"A" * 20, [(b"1", bolt)], is_new=True)
 index.commit(1)
-index.put(b"A" * 20, [(b"2", bolt)], fresh=True)
-index.remove(b"A" * 20, [b"1"])
+index.add_listings(b"A" * 20, [(b"2", bolt)], is_new=True)
+index.remove_listings(b"A" * 20, [b"1"])
 STEP
 os._exit(9)
 """

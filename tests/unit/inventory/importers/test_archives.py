@@ -79,7 +79,7 @@ def test_gzip_is_imported_unless_truncated(work_dir: Path) -> None:
     path.write_bytes(gzip.compress(TABLE.encode()))
     assert len(list(read_listings(path))) == 1
     path.write_bytes(gzip.compress(TABLE.encode())[:-12])
-    with pytest.raises(UnreadableFileError, match="is damaged. Download or export it again"):
+    with pytest.raises(UnreadableFileError, match=r"is damaged\. Download or export it again"):
         read_listings(path)
 
 

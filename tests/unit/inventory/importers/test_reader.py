@@ -142,9 +142,9 @@ def test_missing_header_error_shows_first_row(tmp_path: Path) -> None:
 def test_explicit_format_must_match_file(tmp_path: Path) -> None:
     path = write_csv(tmp_path, "sku,title\nA,b\n")
     assert list(read_listings(path, format_name="plain")) == [ImportedListing("A", {"title": "b"})]
-    with pytest.raises(UnreadableFileError, match="is not a valid Shopify product export. Found columns: sku, title"):
+    with pytest.raises(UnreadableFileError, match=r"is not a valid Shopify product export\. Found columns: sku, title"):
         read_listings(path, format_name="shopify")
-    with pytest.raises(UnreadableFileError, match="Unknown format 'excel'. Choose one of: auto, shopify"):
+    with pytest.raises(UnreadableFileError, match=r"Unknown format 'excel'\. Choose one of: auto, shopify"):
         read_listings(path, format_name="excel")
 
 

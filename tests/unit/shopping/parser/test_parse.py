@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from coopnode.common.errors import InvalidInputError
@@ -119,16 +121,22 @@ def test_parsing_words_again_is_idempotent() -> None:
             assert (reparsed.words, reparsed.quantity) == (case.parsed.words, None), case.expected.raw
 
 
+def get_visible_text(text: str) -> str:
+    """Collapse whitespace and drop invisible characters, as the parser does before it splits a line into items."""
+    return " ".join(re.sub("[\ufeff\u200b\u200e\u200f\u2060\u00ad]", "", text).split())
+
+
 @given(st.lists(LINE_TEXTS, max_size=8).map("\n".join))
+@example("2 2 , 2 0\u00ad 2")
 def test_any_pasted_text_is_parsed(text: str) -> None:
     for line in parse_list(text):
-        assert " ".join(line.raw.split()) in " ".join(text.split())
+        assert get_visible_text(line.raw) in get_visible_text(text)
 
 
 def test_too_long_list_is_rejected() -> None:
     assert len(parse_list("milk\n" * parse.MAX_LINES)) == parse.MAX_LINES
     for text in ("milk\n" * (parse.MAX_LINES + 1), "x" * (parse.MAX_BYTES + 1), "a, " * parse.MAX_LINES + "a"):
-        with pytest.raises(InvalidInputError, match="too long. The limit is 1,000 lines and 20,000 bytes"):
+        with pytest.raises(InvalidInputError, match=r"too long\. The limit is 1,000 lines and 20,000 bytes"):
             parse_list(text)
 
 

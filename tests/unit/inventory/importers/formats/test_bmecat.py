@@ -26,7 +26,7 @@ BOLT = {
     "minimum": 2,
     "tax_bp": 1900,
     "tax_included": False,
-    "image_urls": ["https://bolts.example/images/m8x40.jpg"],
+    "image_urls": ["https://bolts.example/pictures/m8x40.jpg"],
     "url": "https://bolts.example/m8x40",
     "attributes": {"Length": "40 mm", "ECLASS-12.0": "23110107"},
 }

@@ -230,7 +230,7 @@ def test_spreadsheet_artifacts_and_totals_row_are_handled(tmp_path: Path) -> Non
 
 
 def test_probable_price_column_is_not_silently_skipped(tmp_path: Path) -> None:
-    with pytest.raises(UnreadableFileError, match="Column 'Start price' in stock.csv may be the price"):
+    with pytest.raises(UnreadableFileError, match=r"Column 'Start price' in stock\.csv may be the price"):
         import_csv(tmp_path, "sku,title,Start price\nA,Bread,1.00\n")
     (bread,) = import_csv(tmp_path, "sku,title,Price list\nA,Bread,summer\n")  # The values are not prices.
     assert isinstance(bread, ImportedListing)

@@ -9,7 +9,7 @@ from tests.unit.inventory.importers.sample_files import EXAMPLES, read_example, 
 
 
 def test_catalog_is_imported() -> None:
-    assert read_example("ubl-catalog.xml") == [
+    assert read_example("ubl-catalogue.xml") == [
         ImportedListing(
             "OIL-6",
             {
@@ -36,7 +36,7 @@ def test_catalog_is_imported() -> None:
 
 
 def test_deleted_item_is_skipped_and_unnamed_item_invalid(tmp_path: Path) -> None:
-    content = (EXAMPLES / "ubl-catalog.xml").read_text("utf-8")
+    content = (EXAMPLES / "ubl-catalogue.xml").read_text("utf-8")
     deleted = content.replace(
         "<cbc:OrderableIndicator>", "<cbc:ActionCode>Delete</cbc:ActionCode><cbc:OrderableIndicator>"
     )
@@ -47,7 +47,7 @@ def test_deleted_item_is_skipped_and_unnamed_item_invalid(tmp_path: Path) -> Non
 
 
 def test_textual_classification_becomes_category(tmp_path: Path) -> None:
-    content = (EXAMPLES / "ubl-catalog.xml").read_text("utf-8")
+    content = (EXAMPLES / "ubl-catalogue.xml").read_text("utf-8")
     modified = content.replace('listID="UNSPSC">50151513', 'listID="ZZZ">Food &gt; Oil')
     (imported,) = read_listings(write_file(tmp_path, "a.xml", modified))
     assert isinstance(imported, ImportedListing)
