@@ -58,7 +58,7 @@ def test_export_contains_all_room_content(room_env: RoomEnvironment) -> None:
         assert expected in text, expected
     assert [line for line in text.split("\n") if line.startswith("## ")] == [
         *("## Outcome", "## Goal and metrics", "## Scenarios", "## Plan", "## Promises", "## Offers"),
-        *("## Issues", "## Hours of help", "## People", "## Talk", "## History"),
+        *("## Issues", "## Hours of help", "## Participants", "## Chat", "## History"),
     ]
 
 

@@ -130,7 +130,7 @@ def test_checkout_link_attaches_all_its_orders(room_env: RoomEnvironment) -> Non
         SellerOrderDraft(room_env.net[name].member_id, (("panel", 1),), PriceLimit(20_000, "EUR"))
         for name in ("solar", "heat")
     ]
-    arguments = {"link": "L" * 28, "shares": shares, "person": {"name": "Bea"}, "where": {}}
+    arguments = {"access_token": "L" * 28, "drafts": shares, "customer": {"name": "Bea"}, "destination": {}}
     room_env.post.execute("bakery", checkout.check_out, **arguments, seat=0)
     attach_order(room_env, "bakery", room, f"https://bakery.test/order/{'L' * 28}")
     assert [item["owner"] for item in room_env.view_room("heat", room)["orders"]] == ["solar", "heat"]
@@ -140,7 +140,9 @@ def test_guest_can_attach_only_their_own_orders(room_env: RoomEnvironment) -> No
     room = room_env.open_room("bakery", "solar")
     room_env.invite("bakery", room, guest="Gil")
     shares = [SellerOrderDraft(room_env.net["solar"].member_id, (("panel", 1),), PriceLimit(20_000, "EUR"))]
-    room_env.post.execute("bakery", checkout.check_out, link="G" * 28, shares=shares, person={"name": "Gil"}, where={})
+    room_env.post.execute(
+        "bakery", checkout.check_out, access_token="G" * 28, drafts=shares, customer={"name": "Gil"}, destination={}
+    )
     room_env.perform("bakery", room, "order", {"order": "G" * 28}, seat=1)
     assert len(room_env.view_room("solar", room)["orders"]) == 1
     with pytest.raises(NotFoundError):

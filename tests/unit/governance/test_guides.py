@@ -126,7 +126,7 @@ def test_edit_of_stale_version_is_rejected(coop: InMemoryCoop) -> None:
         ({"title": "!"}, "letters or digits"),
         ({"text": " \n"}, "The guide is empty"),
         ({"language": "german"}, "two-letter language code"),
-        ({"text": "x" * 8_001}, "Cannot publish"),
+        ({"text": "x" * 8_001}, "cannot be published"),
     ],
 )
 def test_invalid_guide_is_rejected(coop: InMemoryCoop, fields: dict[str, str], message: str) -> None:

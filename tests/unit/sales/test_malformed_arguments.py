@@ -12,6 +12,7 @@ from coopnode.core.rpc import OPERATIONS
 from coopnode.inventory import operations as inventory_operations
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import OrderEventKind
+from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import pick_lists
@@ -26,7 +27,7 @@ MALFORMED_VALUES: tuple[Any, ...] = (
 )
 PACKAGES = tuple(
     module.__name__.rpartition(".")[0]
-    for module in (pick_lists, invoice_operations, group_buy_operations, pickup_operations)
+    for module in (pick_lists, discount_operations, invoice_operations, group_buy_operations, pickup_operations)
 )
 LOCATION_FIELDS = {
     "place": {"lat_e7": 1, "lon_e7": 1},
@@ -50,6 +51,9 @@ INVOICE_SETTING_NAMES = (
     "exports",
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
+    "delivery.list": {},
+    "delivery.remove": {"way": "parcel"},
+    "delivery.set": {"way": "parcel", "said": {"fee_minor": 1, "currency": "EUR"}},
     "discount.list": {},
     "discount.remove": {"name": "a"},
     "discount.set": {"name": "a", "members": [], "skus": ["a"], "on_steps": False, "percent": "5", "until": ""},

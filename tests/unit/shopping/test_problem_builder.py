@@ -104,17 +104,17 @@ def test_trip_starts_when_all_items_are_available(
 
 
 def test_shipped_items_need_no_visit(matches: list[LineMatch], get_seller: Callable[..., TripSeller]) -> None:
-    problem = build_problem(matches, lambda member: get_seller(member, ways=(PARCEL,)))
+    problem = build_problem(matches, lambda member: get_seller(member, shipping_terms=(PARCEL,)))
     trip = plan_trip(problem, PlanningMode.DELIVERED)
     assert not trip.visits
     assert trip.delivery_minor == 500 * len(trip.deliveries) > 0
     assert {parcel.shipping_terms for parcel in trip.deliveries} == {PARCEL}
     near = ShippingTerms(b"x", "bike", 100, "EUR", within_m=500)
-    assert not any(build_problem(matches, lambda member: get_seller(member, ways=(near,))).shipping_terms), (
+    assert not any(build_problem(matches, lambda member: get_seller(member, shipping_terms=(near,))).shipping_terms), (
         "outside the delivery area"
     )
     other = ShippingTerms(b"x", "parcel", 100, "CHF")
-    assert not any(build_problem(matches, lambda member: get_seller(member, ways=(other,))).shipping_terms), (
+    assert not any(build_problem(matches, lambda member: get_seller(member, shipping_terms=(other,))).shipping_terms), (
         "the fee is in another currency"
     )
 

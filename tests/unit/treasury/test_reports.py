@@ -113,7 +113,7 @@ def test_quoted_fee_applies_despite_later_fee_change(post: FakeTransport) -> Non
 
 def test_fee_is_owed_even_if_the_quote_omits_it(post: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
     set_policy(post.net, "fee_bp", 200)
-    monkeypatch.setattr(seller, "parameters", SimpleNamespace(number=lambda *_: 0))
+    monkeypatch.setattr(seller, "parameters", SimpleNamespace(get_int_parameter=lambda *_: 0))
     buy_flour(post, "cara", 3)
     publish_all_accounts(post)
     assert (
@@ -168,7 +168,7 @@ def test_only_treasurer_records_entries_and_all_nodes_see_them(post: FakeTranspo
         ({"amount": "1.5", "currency": "JPY"}, "1.5"),
         ({"amount": "1", "currency": "euros"}, "Invalid journal entry"),
         ({"day": "2999-01-01"}, "cannot be in the future"),
-        ({"day": "31.12.2026"}, "like 2026-12-31"),
+        ({"day": "31.12.2026"}, "in the form 2026-12-31"),
         ({"link": "javascript:alert(1)"}, "must start with https"),
         ({"what": "spending", "vote": "ab"}, "No approved spending matches"),
         ({"period": "2026-13"}, "is not a valid period"),

@@ -140,8 +140,8 @@ def test_treasurer_settles_statements_without_counting_them_as_income(post: Fake
     for fields, message in (
         ({"period": "2027"}, "covers one month"),
         ({"period": MONTH, "seen": "1.00 EUR"}, "has changed since"),
-        ({"period": MONTH, "currency": "chf"}, "Nothing is outstanding"),
-        ({}, "Nothing is outstanding"),
+        ({"period": MONTH, "currency": "chf"}, "no outstanding balance"),
+        ({}, "no outstanding balance"),
     ):
         with pytest.raises(InvalidInputError, match=message):
             net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, **fields)
@@ -169,7 +169,7 @@ def test_repeated_settlement_is_recorded_once(post: FakeTransport, monkeypatch: 
     with monkeypatch.context() as patch:
         patch.setattr(NodeContext, "publish", lambda *_: PostCommit())
         net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
-        with pytest.raises(InvalidInputError, match="Nothing is outstanding"):
+        with pytest.raises(InvalidInputError, match="no outstanding balance"):
             net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
     net.run_operation("cara", treasury_operations.report_node_cost, amount="1")
     assert get_balances(post, "anna", "open")["bert"] == 0

@@ -363,7 +363,7 @@ def test_arbitrary_query_never_causes_engine_error(shops: SearchHarness, data: s
             "near": st.none() | st.builds(SearchLocation, st.integers(-(2**40), 2**40), st.integers(), NUMBERS),
             "measure": st.none() | st.sampled_from(BaseUnit),
             "sort": st.sampled_from(SearchSort),
-            "same": st.sampled_from(ProductGrouping),
+            "grouping": st.sampled_from(ProductGrouping),
             "limit": st.integers(-5, 10**30),
             "cursor": st.sampled_from(["", "1.1.0.0.0.0.0.0", "ff.ffff.3.ff.ff.ff.ff.ff"])
             | st.text("0123456789abcdef._-+ ", max_size=20),
@@ -427,7 +427,7 @@ def test_synonyms_are_used_only_when_exact_matches_are_few(shops: SearchHarness)
         "bert", {f"more{number}": f"Farine épeautre {number} du moulin" for number in range(SYNONYM_THRESHOLD)}
     )
     assert "spelt" not in shops.search_skus("farine épeautre")
-    assert shops.search_skus("farine épeautre", renamed=True) == ["spelt"], "synonyms can be requested explicitly"
+    assert shops.search_skus("farine épeautre", synonyms_only=True) == ["spelt"], "synonyms can be requested explicitly"
 
 
 def test_unmatched_qualifier_is_dropped_as_fallback(shops: SearchHarness) -> None:

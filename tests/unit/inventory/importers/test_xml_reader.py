@@ -66,7 +66,7 @@ def test_external_dtd_is_not_fetched(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("inside", "limit"),
-    [("<x>" * 60 + "</x>" * 60, "MAX_DEPTH"), ("<x/>" * 60, "MAX_ELEMENTS"), ("long " * 20, "MAX_TEXT")],
+    [("<x>" * 60 + "</x>" * 60, "MAX_DEPTH"), ("<x/>" * 60, "MAX_ELEMENTS"), ("long " * 20, "MAX_TEXT_CHARS")],
 )
 def test_element_size_is_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, inside: str, limit: str) -> None:
     path = write_file(tmp_path, "a.xml", f"<a><b>{inside}</b></a>")

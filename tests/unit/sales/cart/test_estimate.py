@@ -126,7 +126,9 @@ def test_quote_matches_estimate(post: FakeTransport) -> None:
     cart, where = make_cart(net, ("anna", "flour", 7), ("anna", "rolls", 5)), {"place": LOCATION}
     (part,) = estimate_cart(net, cart, where)
     share = SellerOrderDraft(net["anna"].member_id, (("flour", 7), ("rolls", 5)), None)
-    post.execute("carl", checkout.check_out, link="x" * 28, shares=[share], person={"name": "Gil"}, where=where)
+    post.execute(
+        "carl", checkout.check_out, access_token="x" * 28, drafts=[share], customer={"name": "Gil"}, destination=where
+    )
     core = net["carl"].context
     (order,) = core.database.read(
         lambda tables: checkout.serialize_checkout_orders(tables, core, CatalogReader(tables, core), "x" * 28)

@@ -99,7 +99,7 @@ def test_former_member_gets_no_discount(order_env: OrderEnvironment, monkeypatch
         ({"who": "mutual", "percent": "", "price": "1"}, "a percentage, not a fixed price"),
         ({"who": "nobody"}, "Cannot publish"),
         ({"from_packs": "-1"}, "whole number"),
-        ({"until": "soon"}, "like 2026-12-31"),
+        ({"until": "soon"}, "in the form 2026-12-31"),
         ({"until": "2001-01-01"}, "is in the past"),
     ],
 )

@@ -29,7 +29,7 @@ def tables(tmp_path: Path) -> Iterator[Transaction]:
 class FakeSeller:
     """A seller whose products are each tagged with their own SKU."""
 
-    def listing(self, sku: str) -> dict[str, Any]:
+    def get_listing(self, sku: str) -> dict[str, Any]:
         return {"tags": [sku]}
 
 

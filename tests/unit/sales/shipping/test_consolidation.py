@@ -60,8 +60,8 @@ def estimate_with_route(net: InMemoryCoop, where: dict[str, Any], **options: Any
 
 def test_route_is_offered_when_it_saves_money(post: FakeTransport) -> None:
     _, route = estimate_with_route(post.net, DESTINATION)
-    assert route.tour.cost_minor == 200 + 2 * 100 + 2 * 50
-    assert route.tour.saved_minor == 2 * 590 - 500
+    assert route.route.cost_minor == 200 + 2 * 100 + 2 * 50
+    assert route.route.saved_minor == 2 * 590 - 500
     assert [grams for _, grams in route.stops] == [2_000, 2_000]
 
 
@@ -78,9 +78,11 @@ def test_route_is_ordered_as_estimated(post: FakeTransport) -> None:
     assert estimate.sum_by_currency(parts) == {"EUR": 1_000}, "the sellers charge no shipping"
     hub = net["hub"].member_id
     shares = [SellerOrderDraft(item.seller, (("flour", 2),), PriceLimit(500, "EUR", "pick-up", hub)) for item in parts]
-    shares.append(SellerOrderDraft(hub, (("cargo bike", 1),), PriceLimit(route.tour.cost_minor, "EUR"), route.stops))
+    shares.append(SellerOrderDraft(hub, (("cargo bike", 1),), PriceLimit(route.route.cost_minor, "EUR"), route.stops))
     customer = {"name": "Gil", "address": "Mill Lane 9"}
-    post.execute("carl", checkout.check_out, link="x" * 28, shares=shares, person=customer, where=DESTINATION)
+    post.execute(
+        "carl", checkout.check_out, access_token="x" * 28, drafts=shares, customer=customer, destination=DESTINATION
+    )
     core = net["carl"].context
     orders = core.database.read(
         lambda tables: checkout.serialize_checkout_orders(tables, core, CatalogReader(tables, core), "x" * 28)

@@ -80,9 +80,9 @@ def test_route_is_offered_when_it_saves_money() -> None:
 @pytest.mark.parametrize(
     ("changes", "fields"),
     [
-        ({"alone_minor": 100}, {}),
+        ({"standalone_cost_minor": 100}, {}),
         ({"grams": 99_001}, {}),
-        ({"place": point_north(200)}, {}),
+        ({"location": point_north(200)}, {}),
         ({}, {"countries": ["AT"]}),
     ],
     ids=["no savings", "too heavy", "too far", "unserved country"],

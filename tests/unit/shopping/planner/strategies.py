@@ -70,12 +70,12 @@ def problems(draw: st.DrawFn, *, sends: bool = True, limited: bool = True) -> Pu
     limits = (
         st.builds(
             PlanLimits,
-            stops=optional(st.integers(0, 2)),
-            metres=optional(st.integers(0, 5000)),
-            seconds=optional(st.integers(0, 5000)),
+            max_stops=optional(st.integers(0, 2)),
+            max_distance_m=optional(st.integers(0, 5000)),
+            max_duration_s=optional(st.integers(0, 5000)),
             budget_minor=optional(st.integers(0, 1500)),
-            visits=st.sampled_from((True, True, False)),
-            deliveries=st.sampled_from((True, True, False)),
+            allows_pickup=st.sampled_from((True, True, False)),
+            allows_delivery=st.sampled_from((True, True, False)),
         )
         if limited
         else st.just(PlanLimits())
