@@ -32,7 +32,7 @@ def remove_shipping_method(tx: Transaction, context: NodeContext, *, way: str) -
     """Remove a shipping method."""
     key = shipping_terms.derive_shipping_key(way)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
-        raise NotFoundError(f"Shipping method '{way}' does not exist.")
+        raise NotFoundError(f"Shipping method '{way[:80]}' does not exist.")
     post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
     return publication_status.get_publication_status(tx, context), post_commit
 
