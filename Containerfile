@@ -1,31 +1,31 @@
-# A coopnode in a container, for podman, docker and others: see docs/operators/installation.md.
+# Container image for Podman, Docker and compatible runtimes. See docs/operators/installation.md.
 #
-#   podman build --format docker -t coopnode .                                  # without it podman drops the HEALTHCHECK
-#   podman run --rm -it -v coopnode:/data coopnode init --name 'Your shop'      # shows the recovery key, once
+#   podman build --format docker -t coopnode .                                  # the OCI format drops HEALTHCHECK
+#   podman run --rm -it -v coopnode:/data coopnode init --name 'Your shop'      # prints the recovery key once
 #   podman run -d --name coopnode -v coopnode:/data -p 127.0.0.1:8420:8420 coopnode
 #
-# Without a way to docker.io, take another image with Python 3.11 or later and its venv: --build-arg BASE=...
-# `make try-image` builds it on a bare Debian and runs it; tests/e2e/test_container_image.py carries these steps out without one.
+# To use another base image (Python 3.11 or later, with venv), pass --build-arg BASE=...
+# `make try-image` builds and runs the image. tests/e2e/test_container_image.py replays the steps without a runtime.
 
 ARG BASE=docker.io/library/python:3.13-slim
-FROM $BASE AS made
+FROM $BASE AS builder
 COPY . /source
 RUN python3 -m venv /opt/coopnode
-# The versions that were tried, and no other files than those.
+# Install pinned, hash-checked dependencies.
 RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --require-hashes --requirement /source/requirements.lock
 RUN /opt/coopnode/bin/pip install --no-cache-dir --disable-pip-version-check --no-deps /source
 
 FROM $BASE
-# An account that owns the data and nothing else; as a number, so that others see that it is not root.
+# Unprivileged user that owns only the data. USER is numeric so that runtimes can verify it is not root.
 RUN useradd --uid 8420 --user-group --no-create-home --home-dir /data --shell /usr/sbin/nologin coopnode \
     && install --directory --mode 700 --owner coopnode --group coopnode /data
-COPY --from=made /opt/coopnode /opt/coopnode
+COPY --from=builder /opt/coopnode /opt/coopnode
 ENV PATH="/opt/coopnode/bin:$PATH" COOPNODE_HOME="/data" COOPNODE_HOST="0.0.0.0" COOPNODE_PORT="8420" COOPNODE_DISCOVERY="false"
 USER 8420
 VOLUME /data
 EXPOSE 8420
-# Where this fails, the node must be started again (docs/operators/monitoring.md). A large database may take minutes to open.
+# Restart the node if this check fails (docs/operators/monitoring.md). A large database may take minutes to open.
 HEALTHCHECK --interval=60s --timeout=20s --start-period=10m --retries=3 CMD \
-    ["python", "-c", "import os, urllib.request as ask; ask.urlopen('http://127.0.0.1:' + os.environ['COOPNODE_PORT'] + '/healthz')"]
+    ["python", "-c", "import os, urllib.request; urllib.request.urlopen('http://127.0.0.1:' + os.environ['COOPNODE_PORT'] + '/healthz')"]
 ENTRYPOINT ["coopnode"]
 CMD ["run"]

@@ -1,11 +1,11 @@
-// Who sells it, the cheapest first: node search.mjs [what] [node]. The same runs in any web page.
-const [what = "hammer", node = "http://127.0.0.1:8420"] = process.argv.slice(2);
+// Search for a product, cheapest first. Usage: node search.mjs [QUERY] [NODE_URL]
+const [searchText = "hammer", nodeUrl = "http://127.0.0.1:8420"] = process.argv.slice(2);
 
-const query = new URLSearchParams({ q: what, same: "nothing", sort: "price", limit: 5 });
-const answer = await fetch(`${node}/api/v1/products?${query}`);
-const found = await answer.json();
-if (!answer.ok) throw new Error(found.detail);
+const query = new URLSearchParams({ q: searchText, same: "nothing", sort: "price", limit: 5 });
+const response = await fetch(`${nodeUrl}/api/v1/products?${query}`);
+const body = await response.json();
+if (!response.ok) throw new Error(body.detail);
 
-for (const { listing } of found.products) {
+for (const { listing } of body.products) {
   console.log(listing.price?.text ?? "on request", listing.title, listing.member_name);
 }

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Who sells it, the cheapest first: sh search.sh [what] [node]
-what=${1:-hammer}
-node=${2:-http://127.0.0.1:8420}
+# Search for a product, cheapest first. Usage: sh search.sh [QUERY] [NODE_URL]
+query=${1:-hammer}
+node_url=${2:-http://127.0.0.1:8420}
 
-curl --silent --show-error --fail-with-body --compressed --get "$node/api/v1/products" \
-  --data-urlencode "q=$what" --data same=nothing --data sort=price --data limit=5
+curl --silent --show-error --fail-with-body --compressed --get "$node_url/api/v1/products" \
+  --data-urlencode "q=$query" --data same=nothing --data sort=price --data limit=5

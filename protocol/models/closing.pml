@@ -1,19 +1,19 @@
-/* Which ballots count when a poll closes and there is no common clock.
+/* Which ballots count when a poll closes without a shared clock.
  *
- * Four tellers, one of them dishonest, and one voter: no voter changes what counts of another. The voter signs up to
- * BALLOTS ballots. Each of them reaches any of the honest tellers whose clocks have not passed the closing time.
- * Then a page names three of the four lists. The dishonest teller lists whatever it likes of all that was signed.
+ * There are four tellers, one of them Byzantine, and one voter, since voters do not affect each other. The voter signs
+ * up to BALLOTS ballots. Each reaches any subset of the honest tellers that have not yet closed the poll. A block then
+ * includes three of the four ballot lists. The Byzantine teller may list any signed ballots.
  *
- * An honest voter numbers its ballots upwards, and each names the earlier ones. A dishonest voter numbers them as it
- * likes, lets them name any that are signed already, and goes on signing after all honest tellers have closed.
+ * An honest voter numbers ballots in increasing order, and each references the earlier ones. A Byzantine voter picks
+ * any numbers and references, and keeps signing after all honest tellers have closed.
  *
- * Holds for any voter: no ballot counts that was signed after the last honest teller had closed.
- * Holds for an honest one: if all honest tellers held a ballot in time, it counts, or a later one of this voter.
+ * Property for any voter: a ballot signed after the last honest teller closed never counts.
+ * Property for an honest voter: if all honest tellers received a ballot in time, it or a later one counts.
  *
- * -DSUPPORT=1, -DSUPPORT=3   so many lists must support a ballot, instead of f + 1 = 2
- * -DBY_NUMBER                a ballot supports all of its voter that have a lower number, named or not
- * -DNAMELESS                 ballots name no earlier ones
- * -DHELD                     asks for more: that an honest teller has held what counts
+ * -DSUPPORT=1, -DSUPPORT=3   number of lists that must support a ballot, instead of f + 1 = 2
+ * -DBY_NUMBER                a ballot supports all of the voter's lower-numbered ballots, referenced or not
+ * -DNO_REFERENCES            ballots do not reference earlier ones
+ * -DREQUIRE_RECEIVED         also assert that an honest teller received the counted ballot
  */
 
 #ifndef BALLOTS
@@ -22,75 +22,75 @@
 #ifndef SUPPORT
 #define SUPPORT 2
 #endif
-#define HONEST 3 /* tellers 0 to 2, in the order in which they close; number 3 is the dishonest one */
+#define HONEST 3 /* tellers 0 to 2, in closing order; teller 3 is Byzantine */
 
-#define ONLY(n) (1 << (n))
+#define BIT(n) (1 << (n))
 #define HAS(set, n) (((set) >> (n)) & 1)
 
-bool honest;           /* the voter */
-byte ballots;          /* so many are signed */
-byte number[BALLOTS];  /* epoch and revision in one, from 1 */
-byte earlier[BALLOTS]; /* set of ballots that this one names */
-byte late;             /* set of those that were signed after all had closed */
-byte closed;           /* so many honest tellers have closed */
-byte had[HONEST];      /* set of ballots that the teller held in time */
+bool honest;           /* whether the voter is honest */
+byte ballots;          /* number of ballots signed */
+byte number[BALLOTS];  /* epoch and revision combined, starting at 1 */
+byte earlier[BALLOTS]; /* set of ballots that this one references */
+byte late;             /* set of ballots signed after all honest tellers closed */
+byte closed;           /* number of honest tellers that have closed */
+byte received[HONEST];      /* set of ballots that the teller received in time */
 byte list[HONEST + 1]; /* set of ballots that the teller lists */
-byte any;              /* whatever was picked */
+byte choice;              /* nondeterministic choice */
 
-hidden byte i, k, highest, supporting, named, counted;
+hidden byte i, k, highest, supporting, listed, counted;
 
-/* Of the ballots that reached it the teller lists the one with the highest number, or both if there are two. */
-inline hold(teller) {
+/* A teller lists the highest-numbered ballot that it received, or all that tie for highest. */
+inline update_list(teller) {
 	highest = 0;
 	for (i : 0 .. BALLOTS - 1) {
 		if
-		:: HAS(had[teller], i) && number[i] > highest -> highest = number[i]; list[teller] = ONLY(i)
-		:: HAS(had[teller], i) && number[i] == highest -> list[teller] = list[teller] | ONLY(i)
+		:: HAS(received[teller], i) && number[i] > highest -> highest = number[i]; list[teller] = BIT(i)
+		:: HAS(received[teller], i) && number[i] == highest -> list[teller] = list[teller] | BIT(i)
 		:: else
 		fi
 	}
 }
 
 #ifdef BY_NUMBER
-#define NAMES(one, other) true
+#define REFERENCES(ballot, other) true
 #else
-#define NAMES(one, other) HAS(earlier[one], other)
+#define REFERENCES(ballot, other) HAS(earlier[ballot], other)
 #endif
-#define SUPPORTS(teller) (teller != left_out && (list[teller] & supporting))
+#define SUPPORTS(teller) (teller != omitted && (list[teller] & supporting))
 
-/* The rule: of the ballots that the lists name, the highest one that enough lists support. */
-inline choose(left_out) {
-	named = 0;
+/* The counting rule: choose the highest listed ballot that enough lists support. */
+inline select_ballot(omitted) {
+	listed = 0;
 	for (i : 0 .. HONEST) {
-		named = (i == left_out -> named : named | list[i])
+		listed = (i == omitted -> listed : listed | list[i])
 	}
 	highest = 0;
 	counted = 0;
 	for (i : 0 .. BALLOTS - 1) {
-		supporting = ONLY(i);
+		supporting = BIT(i);
 		for (k : 0 .. BALLOTS - 1) {
-			supporting = (number[k] > number[i] && NAMES(k, i) -> supporting | ONLY(k) : supporting)
+			supporting = (number[k] > number[i] && REFERENCES(k, i) -> supporting | BIT(k) : supporting)
 		}
 		if
-		:: HAS(named, i) && number[i] > highest &&
+		:: HAS(listed, i) && number[i] > highest &&
 		   SUPPORTS(0) + SUPPORTS(1) + SUPPORTS(2) + SUPPORTS(3) >= SUPPORT -> highest = number[i]
 		:: else
 		fi
 	}
 	for (i : 0 .. BALLOTS - 1) {
-		counted = (highest && HAS(named, i) && number[i] == highest -> counted | ONLY(i) : counted)
+		counted = (highest && HAS(listed, i) && number[i] == highest -> counted | BIT(i) : counted)
 	}
-	/* Two ballots of one number: neither counts. */
+	/* If two ballots have the same number, neither counts. */
 	counted = (counted & (counted - 1) -> 0 : counted)
 }
 
-inline check() {
+inline check_properties() {
 	assert(!(counted & late));
 	for (i : 0 .. BALLOTS - 1) {
-		assert(!honest || !HAS(had[0] & had[1] & had[2], i) || (counted && highest >= number[i]))
+		assert(!honest || !HAS(received[0] & received[1] & received[2], i) || (counted && highest >= number[i]))
 	}
-#ifdef HELD
-	assert(!(counted & ~(had[0] | had[1] | had[2])))
+#ifdef REQUIRE_RECEIVED
+	assert(!(counted & ~(received[0] | received[1] | received[2])))
 #endif
 }
 
@@ -103,36 +103,36 @@ active proctype Poll() {
 	:: atomic {
 		ballots < BALLOTS ->
 		if
-		:: honest -> number[ballots] = ballots + 1; earlier[ballots] = ONLY(ballots) - 1
+		:: honest -> number[ballots] = ballots + 1; earlier[ballots] = BIT(ballots) - 1
 		:: else ->
-			select(any : 1 .. BALLOTS);
-			number[ballots] = any;
-			select(any : 0 .. ONLY(ballots) - 1);
-			earlier[ballots] = any
+			select(choice : 1 .. BALLOTS);
+			number[ballots] = choice;
+			select(choice : 0 .. BIT(ballots) - 1);
+			earlier[ballots] = choice
 		fi;
-#ifdef NAMELESS
+#ifdef NO_REFERENCES
 		earlier[ballots] = 0;
 #endif
-		select(any : 0 .. ONLY(HONEST) - 1);
+		select(choice : 0 .. BIT(HONEST) - 1);
 		d_step {
-			late = (closed == HONEST -> late | ONLY(ballots) : late);
+			late = (closed == HONEST -> late | BIT(ballots) : late);
 			for (k : 0 .. HONEST - 1) {
 				if
-				:: HAS(any, k) && k >= closed -> had[k] = had[k] | ONLY(ballots); hold(k)
+				:: HAS(choice, k) && k >= closed -> received[k] = received[k] | BIT(ballots); update_list(k)
 				:: else
 				fi
 			}
 			ballots++;
-			any = 0
+			choice = 0
 		}
 	   }
 	:: closed < HONEST -> closed++
 	:: closed == HONEST -> break
 	od;
 	atomic {
-		select(any : 0 .. ONLY(ballots) - 1);
-		list[HONEST] = any;
-		select(any : 0 .. HONEST);
-		d_step { choose(any); check(); any = 0; list[HONEST] = 0 }
+		select(choice : 0 .. BIT(ballots) - 1);
+		list[HONEST] = choice;
+		select(choice : 0 .. HONEST);
+		d_step { select_ballot(choice); check_properties(); choice = 0; list[HONEST] = 0 }
 	}
 }

@@ -1,29 +1,29 @@
-/* When the tellers are lost the members may name new ones, and then there must not be two minute books.
+/* Members can replace lost tellers without forking the chain.
  *
- * More than two thirds of the active members sign a `reconvene`: it names the page that the new book follows, and the
- * new tellers.
- *   1  A member signs one reconvene for one page to follow.
- *   2  The new tellers begin WAIT after they have seen it complete, unless they know by then of a later page of the
- *      old tellers that has a quorum of accepts.
- *   3  An old teller that has seen it complete goes on for STOP. If it knows of such a page by then it goes on for
- *      good, since nobody will begin; else it signs nothing more.
- *   4  Whoever comes back from an absence hears the others out before it signs. An old teller that finds a complete
- *      reconvene then signs nothing.
+ * More than two thirds of the active members sign a `reconvene` call, which names the parent block of the new chain
+ * and the new tellers. The call is then complete.
+ *   1  A member signs at most one call per parent block.
+ *   2  The new tellers start WAIT after seeing the call complete, unless they have learned of a later block
+ *      from the old tellers with a quorum of accepts (a "warning").
+ *   3  An old teller continues for STOP after seeing the call complete. If it has a warning by then, it
+ *      continues indefinitely, since the new chain will not start. Otherwise it stops signing.
+ *   4  A teller that was offline catches up before signing. An old teller that then finds a complete call
+ *      signs nothing.
  *
- * Four old tellers, one of them dishonest, and one later page of theirs. Of the new tellers one honest one is looked
- * at: without any, no page of the new book is official. What an honest teller knows, all know DELAY later that are not
- * away. Time goes in steps, and everybody measures it from what it has seen itself: nobody's clock need be right. What
- * dishonest tellers and members sign is there for whomever they want to see it.
+ * The model has four old tellers, one of them Byzantine, and one later block. It has one honest new teller, since the
+ * new chain cannot finalize a block without one. Whatever an honest teller knows reaches all online tellers within
+ * DELAY. Time is discrete and measured from local observations, so clocks need not agree. Byzantine tellers and
+ * members can reveal their signatures selectively.
  *
- * Holds if WAIT >= STOP + 2 DELAY: the new book does not begin if the later page is official or can still become so.
- * Holds always: two reconvenes that follow one page are not both complete.
+ * Property if WAIT >= STOP + 2 DELAY: the new chain does not start if the later block is or can be finalized.
+ * Unconditional property: two calls with the same parent are never both complete.
  *
- * -DOFF=1, -DOFF=4                  without this rule
- * -DBY_DATE                         in rules 2 and 3 time runs from the dates of the signatures, not from seeing enough
- * -DOFFICIAL_ONLY                   in rules 2 and 3 only an official page counts
- * -DPARTED                          old tellers and new ones do not hear each other
- * -DWAIT=n, -DSTOP=n, -DDELAY=n     in steps
- * -DMEMBERS=n, -DFALSE_MEMBERS=n, -DNEEDED=n   active members, dishonest ones, signatures that make it complete
+ * -DOFF=1, -DOFF=4                 disable that rule
+ * -DBY_DATE                        rules 2 and 3 measure time from the signatures' timestamps
+ * -DFINALIZED_ONLY                 in rules 2 and 3, only a finalized block is a warning
+ * -DPARTITIONED                    old and new tellers cannot communicate
+ * -DWAIT=n, -DSTOP=n, -DDELAY=n    durations in time steps
+ * -DMEMBERS=n, -DBYZANTINE_MEMBERS=n, -DTHRESHOLD=n   active members, Byzantine members, signatures required
  */
 
 #ifndef OFF
@@ -41,128 +41,129 @@
 #ifndef MEMBERS
 #define MEMBERS 7
 #endif
-#ifndef FALSE_MEMBERS
-#define FALSE_MEMBERS ((MEMBERS - 1) / 3)
+#ifndef BYZANTINE_MEMBERS
+#define BYZANTINE_MEMBERS ((MEMBERS - 1) / 3)
 #endif
-#ifndef NEEDED
-#define NEEDED (2 * MEMBERS / 3 + 1)
+#ifndef THRESHOLD
+#define THRESHOLD (2 * MEMBERS / 3 + 1)
 #endif
-#define NEW 3 /* tellers 0 to 2 are the honest old ones, number 3 is the new one */
+#define NEW 3 /* tellers 0 to 2 are the honest old tellers; 3 is the new one */
 
-/* Times: 0 is not yet, 1 is now, 2 a step ago and so on, until it makes no difference. */
-#define SINCE(time, steps) ((time) > (steps))
-#define OLDER(time, steps) time = (time == 0 || SINCE(time, steps) -> time : time + 1)
+/* Saturating ages: 0 means not yet, 1 now, 2 one step ago, and so on. */
+#define ELAPSED(time, steps) ((time) > (steps))
+#define TICK(time, steps) time = (time == 0 || ELAPSED(time, steps) -> time : time + 1)
 
-byte signatures[2]; /* of honest members, under two reconvenes that follow one page */
-byte complete;      /* since when an honest teller has seen one complete */
-byte seen[4];       /* since when each of them has */
-bool away[4];
-byte said[3];       /* about the later page: 1 accepted, 2 signed its final */
+byte signatures[2]; /* honest members' signatures on two calls with the same parent */
+byte complete;      /* age of the first honest observation of a complete call */
+byte seen[4];       /* age of each teller's observation */
+bool offline[4];
+byte vote[3];       /* on the later block: 1 = accept, 2 = final */
 byte accepts, finals;
-byte warning;       /* since when an honest old teller knows what stops the new book */
-bool warned[3];     /* which of them knew it before its time was up */
-bool begun;         /* the new book */
+byte warning;       /* age of the first warning known to an honest old teller */
+bool warned[3];     /* whether the teller was warned before its deadline */
+bool started;         /* whether the new chain has started */
 
 #ifdef BY_DATE
-byte dated = 1;     /* how long ago the signatures were made, or say so */
-#define FROM dated
+byte signature_age = 1;     /* age of the signatures according to their timestamps */
+#define INITIAL_AGE signature_age
 #else
-#define FROM 1
+#define INITIAL_AGE 1
 #endif
 
-#define COMPLETE(which) (signatures[which] + FALSE_MEMBERS >= NEEDED)
-#define IN_TIME(teller) (!SINCE(seen[teller], STOP))
-#define MAY_SIGN(teller) (!away[teller] && (warned[teller] || IN_TIME(teller)))
-#define CHECK assert(!begun || finals + 1 < 3)
+#define COMPLETE(call) (signatures[call] + BYZANTINE_MEMBERS >= THRESHOLD)
+#define IN_TIME(teller) (!ELAPSED(seen[teller], STOP))
+#define CAN_SIGN(teller) (!offline[teller] && (warned[teller] || IN_TIME(teller)))
+#define CHECK assert(!started || finals + 1 < 3)
 
-/* What stops the new book: the dishonest teller may show it to one alone (CAN_BE), or all honest ones know it (IS). */
-#ifdef OFFICIAL_ONLY
-#define CAN_BE (finals + 1 >= 3)
-#define IS (finals == 3)
+/* A warning is POSSIBLE if the Byzantine teller can reveal it to one teller, CERTAIN if all honest ones learn it. */
+#ifdef FINALIZED_ONLY
+#define WARNING_POSSIBLE (finals + 1 >= 3)
+#define WARNING_CERTAIN (finals == 3)
 #else
-#define CAN_BE (accepts + 1 >= 3)
-#define IS (accepts == 3 || finals > 0) /* whoever signs a final has seen the accepts, and passes them on */
+#define WARNING_POSSIBLE (accepts + 1 >= 3)
+#define WARNING_CERTAIN (accepts == 3 || finals > 0) /* a final voter has seen the accepts and relays them */
 #endif
 
-/* Whether a teller knows what it must know by now. The new one never gets over a warning: then all is well for good,
-   and time stands still. */
-#ifdef PARTED
+/* Whether a teller has received everything due by now. Once the new teller is warned, the chain can no longer fork, so
+ * time stops.
+ */
+#ifdef PARTITIONED
 #define UP_TO_DATE(teller) true
 #else
-#define UP_TO_DATE(teller) (away[teller] || (!SINCE(complete, DELAY) || seen[teller]) && \
-	(!SINCE(warning, DELAY) || (teller != NEW && (warned[teller] || !IN_TIME(teller)))))
+#define UP_TO_DATE(teller) (offline[teller] || (!ELAPSED(complete, DELAY) || seen[teller]) && \
+	(!ELAPSED(warning, DELAY) || (teller != NEW && (warned[teller] || !IN_TIME(teller)))))
 #endif
 
-inline sign(which) {
+inline sign(call) {
 	d_step {
-		signatures[which] + (OFF == 1 -> 0 : signatures[1 - which]) < MEMBERS - FALSE_MEMBERS ->
-		signatures[which]++;
+		signatures[call] + (OFF == 1 -> 0 : signatures[1 - call]) < MEMBERS - BYZANTINE_MEMBERS ->
+		signatures[call]++;
 		assert(!COMPLETE(0) || !COMPLETE(1))
 	}
 }
 
 inline see_complete(teller) {
 	d_step {
-		!away[teller] && !seen[teller] ->
-		seen[teller] = FROM;
+		!offline[teller] && !seen[teller] ->
+		seen[teller] = INITIAL_AGE;
 		complete = (complete -> complete : 1)
 	}
 }
 
-inline be_warned(teller) {
+inline receive_warning(teller) {
 	d_step {
-		!away[teller] && !warned[teller] && CAN_BE && IN_TIME(teller) ->
+		!offline[teller] && !warned[teller] && WARNING_POSSIBLE && IN_TIME(teller) ->
 		warned[teller] = true;
 		warning = (warning -> warning : 1)
 	}
 }
 
-/* The tellers are named in the order in which they accept: other names would give the same run again. */
+/* Symmetry reduction: tellers are numbered in the order in which they accept. */
 inline accept(teller) {
 	d_step {
-		MAY_SIGN(teller) && said[teller] == 0 && (teller == 0 || said[teller - 1]) ->
-		said[teller] = 1;
+		CAN_SIGN(teller) && vote[teller] == 0 && (teller == 0 || vote[teller - 1]) ->
+		vote[teller] = 1;
 		accepts++;
-		warning = (IS && !warning -> 1 : warning)
+		warning = (WARNING_CERTAIN && !warning -> 1 : warning)
 	}
 }
 
-inline finish(teller) {
+inline finalize(teller) {
 	d_step {
-		MAY_SIGN(teller) && said[teller] == 1 && accepts + 1 >= 3 ->
-		said[teller] = 2;
+		CAN_SIGN(teller) && vote[teller] == 1 && accepts + 1 >= 3 ->
+		vote[teller] = 2;
 		finals++;
-		warning = (IS && !warning -> 1 : warning);
+		warning = (WARNING_CERTAIN && !warning -> 1 : warning);
 		CHECK
 	}
 }
 
-inline leave(teller) {
-	d_step { !away[teller] -> away[teller] = true }
+inline go_offline(teller) {
+	d_step { !offline[teller] -> offline[teller] = true }
 }
 
-inline come_back(teller) {
+inline go_online(teller) {
 	d_step {
-		away[teller] ->
-		away[teller] = false;
+		offline[teller] ->
+		offline[teller] = false;
 		if
-		:: OFF != 4 && SINCE(complete, DELAY) && !seen[teller] -> seen[teller] = STOP + 1
+		:: OFF != 4 && ELAPSED(complete, DELAY) && !seen[teller] -> seen[teller] = STOP + 1
 		:: else
 		fi;
-		warned[teller] = warned[teller] || (OFF != 4 && SINCE(warning, DELAY) && IN_TIME(teller))
+		warned[teller] = warned[teller] || (OFF != 4 && ELAPSED(warning, DELAY) && IN_TIME(teller))
 	}
 }
 
 #define OLD_TELLER(teller) \
 	:: see_complete(teller) \
-	:: be_warned(teller) \
+	:: receive_warning(teller) \
 	:: accept(teller) \
-	:: finish(teller) \
-	:: leave(teller) \
-	:: come_back(teller)
+	:: finalize(teller) \
+	:: go_offline(teller) \
+	:: go_online(teller)
 
-active proctype Co_op() {
-	/* Who signs does not depend on anything below, so it may as well come first. */
+active proctype Coop() {
+	/* Signing is independent of everything below, so it can happen first. */
 	do
 	:: sign(0)
 	:: sign(1)
@@ -175,20 +176,20 @@ active proctype Co_op() {
 	OLD_TELLER(1)
 	OLD_TELLER(2)
 	:: see_complete(NEW)
-	:: leave(NEW)
-	:: d_step { away[NEW] && (OFF == 4 || !SINCE(warning, DELAY)) -> away[NEW] = false }
-	:: d_step { !away[NEW] && SINCE(seen[NEW], WAIT) -> begun = true; CHECK }
+	:: go_offline(NEW)
+	:: d_step { offline[NEW] && (OFF == 4 || !ELAPSED(warning, DELAY)) -> offline[NEW] = false }
+	:: d_step { !offline[NEW] && ELAPSED(seen[NEW], WAIT) -> started = true; CHECK }
 	:: d_step {
 		UP_TO_DATE(0) && UP_TO_DATE(1) && UP_TO_DATE(2) && UP_TO_DATE(NEW) ->
 #ifdef BY_DATE
-		OLDER(dated, WAIT);
+		TICK(signature_age, WAIT);
 #endif
-		OLDER(complete, DELAY);
-		OLDER(warning, DELAY);
-		OLDER(seen[0], STOP);
-		OLDER(seen[1], STOP);
-		OLDER(seen[2], STOP);
-		OLDER(seen[NEW], WAIT)
+		TICK(complete, DELAY);
+		TICK(warning, DELAY);
+		TICK(seen[0], STOP);
+		TICK(seen[1], STOP);
+		TICK(seen[2], STOP);
+		TICK(seen[NEW], WAIT)
 	   }
 	od
 }

@@ -132,7 +132,7 @@ async def test_buyer_searches_compares_and_verifies(page: Page, shop: RunningNod
     await expect(page.get_by_role("heading", name="Other sellers")).to_be_visible()
     await expect(page.get_by_text("+41 41 000 00 00")).to_be_visible()
     await page.get_by_role("link", name="Verify this listing").click()
-    await expect(page.locator("#verdict")).to_contain_text("is it the right co-op?")
+    await expect(page.locator("#verdict")).to_contain_text("confirm the co-op ID")
     assert {url.split("/", 3)[2] for url in requested_urls if not url.startswith("data:")} == {shop.url.split("//")[1]}
 
 

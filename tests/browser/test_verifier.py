@@ -73,7 +73,7 @@ async def expect_verdict(page: Page, headline: str, *sentences: str) -> None:
 
 
 async def expect_error(page: Page, sentence: str) -> None:
-    await expect(page.locator("#trouble")).to_contain_text(sentence)
+    await expect(page.locator("#error")).to_contain_text(sentence)
 
 
 async def upload_proof(page: Page, data: bytes) -> None:
@@ -86,19 +86,19 @@ async def test_buyer_verifies_listing_from_its_page(page: Page, coop: LocalCoop,
     page.on("request", lambda request: requested_urls.append(request.url))
     await page.goto(f"{shop.url}/listing/{seller_id(coop)}/rye%2F1%20kg")
     await page.get_by_role("link", name="Verify this listing").click()
-    await expect_verdict(page, "Nearly done: is it the right co-op?")
+    await expect_verdict(page, "One more step: confirm the co-op ID")
     assert coop_id(coop) == (await visible_text(page, ".number")).replace(" ", "")
 
-    await page.get_by_role("button", name="It is the same number").click()
-    await expect_verdict(page, "This offer is genuine")
-    assert await visible_text(page, "#offer") == "Rye bread\n4.20 EUR\nAnna's Bakery · 12 in stock, said just now"
+    await page.get_by_role("button", name="The IDs match").click()
+    await expect_verdict(page, "Listing verified")
+    assert await visible_text(page, "#offer") == "Rye bread\n4.20 EUR\nAnna's Bakery · 12 in stock, updated just now"
     checks = await visible_text(page, "#checks")
-    assert "Anna's Bakery has signed this price: 4.20 EUR." in checks
-    assert "is a member of the co-op in good standing, as of page" in checks
-    assert "a newer word" in await visible_text(page, "#limits")
+    assert "Anna's Bakery signed this price: 4.20 EUR." in checks
+    assert "is a member of the co-op in good standing, as of " in checks
+    assert "a newer update" in await visible_text(page, "#caveats")
 
     await page.reload()  # the co-op ID is remembered
-    await expect_verdict(page, "This offer is genuine")
+    await expect_verdict(page, "Listing verified")
     assert {url.split("/", 3)[2] for url in requested_urls if not url.startswith("data:")} == {shop.url.split("//")[1]}
 
 
@@ -120,21 +120,21 @@ async def test_buyer_verifies_testimonial(page: Page, coop: LocalCoop, shop: Run
     )
     await page.goto(f"{shop.url}/members/{seller_id(coop)}")
     await page.get_by_role("link", name="Verify this testimonial").click()
-    await expect_verdict(page, "Nearly done: is it the right co-op?")
-    await page.get_by_role("button", name="It is the same number").click()
-    await expect_verdict(page, "This reference is genuine", f"Member {core.member_id.hex()[:12]} has signed this on")
-    about = f"Said of member {seller_id(coop)[:12]} · Nearly every day · 1.5 h of help"
+    await expect_verdict(page, "One more step: confirm the co-op ID")
+    await page.get_by_role("button", name="The IDs match").click()
+    await expect_verdict(page, "Testimonial verified", f"Member {core.member_id.hex()[:12]} signed this on")
+    about = f"About member {seller_id(coop)[:12]} · Nearly every day · 1.5 h of help"
     assert await visible_text(page, "#offer") == f"Bread at six\nPartly reached\n{about}"
 
 
 INVALID_CASES = {
-    "another price": "This is not what the shop has signed. Price, text or stock has been changed.",
-    "another key": "Somebody else has signed this in the shop's name.",
-    "expel": "The members have expelled",
-    "another co-op": "This proof is from another co-op than the one whose number you have entered.",
-    "cut off": "The proof ends too early: a part of it is missing. Fetch it again.",
-    "a stranger": "The seller does not belong to this co-op.",
-    "no such article": "does not sell this article, or not any more.",
+    "another price": "The price, description or stock differs from what the seller signed.",
+    "another key": "The signature does not belong to the seller.",
+    "expel": "was expelled from the co-op",
+    "another co-op": "The proof does not match the co-op ID you entered.",
+    "cut off": "The proof is incomplete. Download it again.",
+    "a stranger": "The seller is not a member of this co-op.",
+    "no such article": "does not currently sell this product.",
 }
 
 
@@ -144,56 +144,56 @@ async def test_invalid_proofs_are_explained(page: Page, tmp_path: Path) -> None:
     await page.goto((tmp_path / "check.html").as_uri())
     for name, sentence in INVALID_CASES.items():
         case: OfferCase = CASES[name]
-        await page.get_by_label("Number of the co-op").fill(case.coop_id.hex())
+        await page.get_by_label("Co-op ID").fill(case.coop_id.hex())
         await upload_proof(page, case.data)
-        await expect_verdict(page, "Do not rely on this offer", sentence, f"({case.expect})" if case.expect else "")
-    await page.get_by_label("Number of the co-op").fill(CASES["an offer"].coop_id.hex())
+        await expect_verdict(page, "Listing could not be verified", sentence, f"({case.expect})" if case.expect else "")
+    await page.get_by_label("Co-op ID").fill(CASES["an offer"].coop_id.hex())
     await upload_proof(page, CASES["an offer"].data)
-    await expect_verdict(page, "This offer is genuine, but old")
+    await expect_verdict(page, "Listing verified, but may be outdated")
 
 
 async def test_proof_older_than_one_seen_before_is_rejected(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
     address = f"{shop.url}/listing/{seller_id(coop)}/rye%2F1%20kg"
     await page.goto(f"{shop.url}/verify")
-    await page.get_by_label("Number of the co-op").fill(coop_id(coop))
-    await page.get_by_label("Web address of the offer").fill(address)
-    await page.get_by_role("button", name="Check").click()
-    await expect_verdict(page, "This offer is genuine")
+    await page.get_by_label("Co-op ID").fill(coop_id(coop))
+    await page.get_by_label("Listing URL").fill(address)
+    await page.get_by_role("button", name="Verify").click()
+    await expect_verdict(page, "Listing verified")
     async with page.expect_download() as download:
-        await page.get_by_role("link", name="keep this proof").click()
+        await page.get_by_role("link", name="save this proof").click()
     old = await (await download.value).path()
 
     await shop.publish(bread_listing(490))
-    await page.get_by_role("button", name="Check").click()
+    await page.get_by_role("button", name="Verify").click()
     await expect(page.locator("#price")).to_have_text("4.90 EUR")
     await page.set_input_files("#file", old)
-    await expect_verdict(page, "Do not rely on this offer", "you have already seen something newer")
+    await expect_verdict(page, "Listing could not be verified", "you have already seen a newer update")
 
 
 async def test_proof_can_be_fetched_from_another_member(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
     async with running_node(coop.shops[1]) as other:
         await page.goto(f"{other.url}/verify#/listing/{seller_id(coop)}/rye%2F1%20kg")
-        await expect_verdict(page, "Nearly done: is it the right co-op?")
-        await page.get_by_label("Ask another member").fill(shop.url)
+        await expect_verdict(page, "One more step: confirm the co-op ID")
+        await page.get_by_label("Check with another shop").fill(shop.url)
         async with page.expect_request(f"{shop.url}/api/v1/proof/listing/**"):
-            await page.get_by_role("button", name="Check").click()
-        await expect_verdict(page, "Nearly done: is it the right co-op?")
+            await page.get_by_role("button", name="Verify").click()
+        await expect_verdict(page, "One more step: confirm the co-op ID")
 
 
 async def test_input_and_network_errors_are_explained(page: Page, coop: LocalCoop, shop: RunningNode) -> None:
     await page.goto(f"{shop.url}/verify")
     for address, sentence in {
-        "": "Enter the address of an offer",
-        f"{shop.url}/members": "This is not the address of an offer",
+        "": "Enter a listing URL",
+        f"{shop.url}/members": "This is not a listing URL",
         f"http://127.0.0.1:9/listing/{seller_id(coop)}/x": "127.0.0.1:9 cannot be reached",
-        f"{shop.url}/listing/{'0' * 40}/x": "knows nothing of this offer",
+        f"{shop.url}/listing/{'0' * 40}/x": "does not have this listing",
     }.items():
-        await page.get_by_label("Web address of the offer").fill(address)
-        await page.get_by_role("button", name="Check").click()
+        await page.get_by_label("Listing URL").fill(address)
+        await page.get_by_role("button", name="Verify").click()
         await expect_error(page, sentence)
-    await page.get_by_label("Number of the co-op").fill("12 34")
-    await page.get_by_role("button", name="Check").click()
-    await expect_error(page, "has 64 digits")
+    await page.get_by_label("Co-op ID").fill("12 34")
+    await page.get_by_role("button", name="Verify").click()
+    await expect_error(page, "has 64 characters")
 
 
 @pytest.mark.parametrize("host", ["localhost", INSECURE_HOST])
@@ -209,6 +209,6 @@ async def test_browser_verifier_passes_test_vectors(browser: Browser, host: str)
     await page.route("**/*", serve)
     await page.goto(f"http://{host}/")
     for name in ("keys", "identity", "extracts", "proofs"):
-        judge = "async text => (await import('/tests/verifier/judge.mjs')).judge(text)"
-        result = await page.evaluate(judge, (ROOT / f"protocol/vectors/{name}.json").read_text("utf-8"))
+        script = "async text => (await import('/tests/conformance/verifier/vector_runner.mjs')).runVectorFile(text)"
+        result = await page.evaluate(script, (ROOT / f"protocol/vectors/{name}.json").read_text("utf-8"))
         assert (result["failed"], result["native"]) == ([], host == "localhost")

@@ -1,8 +1,9 @@
-/* Floods a node with questions from a machine of its own: `flood ADDRESS PORT RATE rude|polite`, until it is ended.
-
-   "rude" opens a connection for each question and waits for no answer; a call that is not taken is given up when 1,000
-   others wait. "polite" keeps 100 connections, asks on them
-   without waiting, and reads what comes. Never sends more than RATE a second; says on each line how many it has sent. */
+/* HTTP flood generator. Usage: `flood ADDRESS PORT RATE rude|polite`. Runs until killed.
+ *
+ * "rude" opens a connection per request and never waits for the response; with 1,000 connections pending, it drops the
+ * oldest. "polite" pipelines requests on 100 keep-alive connections and reads the responses. Sends at most RATE
+ * requests per second and periodically prints the total sent.
+ */
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -17,99 +18,99 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { KEPT = 100, MOST = 1000 };
+enum { KEEPALIVE_CONNECTIONS = 100, MAX_PENDING = 1000 };
 
-static struct sockaddr_in node;
-static int events, held, rude;
+static struct sockaddr_in target;
+static int epoll_fd, open_count, rude;
 static long sent;
-static int calls[MOST]; /* that have not been taken yet, the oldest at `oldest` */
+static int pending[MAX_PENDING]; /* ring buffer of pending connections, starting at `oldest` */
 static long oldest;
 
 static double now(void) {
-    struct timespec at;
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    return at.tv_sec + at.tv_nsec / 1e9;
+    struct timespec current;
+    clock_gettime(CLOCK_MONOTONIC, &current);
+    return current.tv_sec + current.tv_nsec / 1e9;
 }
 
-static int begin(void) {
-    int one = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    if (one < 0) return 0;
-    if (connect(one, (struct sockaddr *)&node, sizeof node) < 0 && errno != EINPROGRESS) {
-        close(one);
+static int open_connection(void) {
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    if (fd < 0) return 0;
+    if (connect(fd, (struct sockaddr *)&target, sizeof target) < 0 && errno != EINPROGRESS) {
+        close(fd);
         return 0;
     }
-    struct epoll_event wanted = {.events = EPOLLOUT | EPOLLIN, .data.fd = one};
-    epoll_ctl(events, EPOLL_CTL_ADD, one, &wanted);
-    held++;
-    int *place = &calls[oldest++ % MOST];
-    if (rude && *place > 0) {
-        close(*place);
-        held--;
+    struct epoll_event event = {.events = EPOLLOUT | EPOLLIN, .data.fd = fd};
+    epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fd, &event);
+    open_count++;
+    int *slot = &pending[oldest++ % MAX_PENDING];
+    if (rude && *slot > 0) {
+        close(*slot);
+        open_count--;
         sent++;
     }
-    *place = one;
+    *slot = fd;
     return 1;
 }
 
-static void end(int one) {
-    for (int i = 0; i < MOST; i++)
-        if (calls[i] == one) calls[i] = 0;
-    close(one);
-    held--;
+static void close_connection(int fd) {
+    for (int i = 0; i < MAX_PENDING; i++)
+        if (pending[i] == fd) pending[i] = 0;
+    close(fd);
+    open_count--;
 }
 
-static int ask(int one) {
-    char question[128];
-    int length = snprintf(question, sizeof question,
-                          "GET /api/v1/products?q=oak+%ld HTTP/1.1\r\nHost: %s\r\n\r\n", sent, inet_ntoa(node.sin_addr));
-    if (send(one, question, length, MSG_NOSIGNAL) != length) return 0;
+static int send_request(int fd) {
+    char request[128];
+    int length = snprintf(request, sizeof request,
+                          "GET /api/v1/products?q=oak+%ld HTTP/1.1\r\nHost: %s\r\n\r\n", sent, inet_ntoa(target.sin_addr));
+    if (send(fd, request, length, MSG_NOSIGNAL) != length) return 0;
     sent++;
     return 1;
 }
 
-int main(int count, char **words) {
-    if (count != 5) return 2;
-    node.sin_family = AF_INET;
-    node.sin_port = htons(atoi(words[2]));
-    inet_pton(AF_INET, words[1], &node.sin_addr);
-    double rate = atof(words[3]), began = now(), said = began;
-    rude = !strcmp(words[4], "rude");
-    events = epoll_create1(0);
+int main(int argc, char **argv) {
+    if (argc != 5) return 2;
+    target.sin_family = AF_INET;
+    target.sin_port = htons(atoi(argv[2]));
+    inet_pton(AF_INET, argv[1], &target.sin_addr);
+    double rate = atof(argv[3]), started = now(), last_report = started;
+    rude = !strcmp(argv[4], "rude");
+    epoll_fd = epoll_create1(0);
     signal(SIGPIPE, SIG_IGN);
     for (;;) {
-        double at = now();
-        long due = (long)((at - began) * rate);
+        double current = now();
+        long due = (long)((current - started) * rate);
         if (rude)
-            while ((sent + held < due || (held == MOST && sent < due)) && begin()) {}
+            while ((sent + open_count < due || (open_count == MAX_PENDING && sent < due)) && open_connection()) {}
         else
-            while (held < KEPT && begin()) {}
-        struct epoll_event found[256];
-        int many = epoll_wait(events, found, 256, 1);
-        for (int i = 0; i < many; i++) {
-            int one = found[i].data.fd;
-            if (found[i].events & (EPOLLERR | EPOLLHUP)) {
-                if (rude) sent++; /* it was refused, which is an attack as well */
-                end(one);
+            while (open_count < KEEPALIVE_CONNECTIONS && open_connection()) {}
+        struct epoll_event ready[256];
+        int ready_count = epoll_wait(epoll_fd, ready, 256, 1);
+        for (int i = 0; i < ready_count; i++) {
+            int fd = ready[i].data.fd;
+            if (ready[i].events & (EPOLLERR | EPOLLHUP)) {
+                if (rude) sent++; /* a refused connection still counts as load */
+                close_connection(fd);
                 continue;
             }
             if (rude) {
-                ask(one);
-                end(one);
+                send_request(fd);
+                close_connection(fd);
                 continue;
             }
-            char answer[65536];
-            if (found[i].events & EPOLLIN) {
-                ssize_t got = read(one, answer, sizeof answer);
-                if (got == 0 || (got < 0 && errno != EAGAIN)) {
-                    end(one);
+            char response[65536];
+            if (ready[i].events & EPOLLIN) {
+                ssize_t received = read(fd, response, sizeof response);
+                if (received == 0 || (received < 0 && errno != EAGAIN)) {
+                    close_connection(fd);
                     continue;
                 }
             }
-            if (found[i].events & EPOLLOUT && sent < due && !ask(one) && errno != EAGAIN) end(one);
+            if (ready[i].events & EPOLLOUT && sent < due && !send_request(fd) && errno != EAGAIN) close_connection(fd);
         }
         if (!rude && sent >= due) usleep(500);
-        if (at - said > 0.2) {
-            said = at;
+        if (current - last_report > 0.2) {
+            last_report = current;
             printf("%ld\n", sent);
             fflush(stdout);
         }

@@ -1,9 +1,9 @@
-/* Sees what a process does to the disk and to its lines, writes it down, and may end it there.
+/* LD_PRELOAD shim that records a process's disk and socket I/O and injects crashes and I/O errors.
  *
- * Loaded with LD_PRELOAD. Quiet until `watch_begin`, or until the process starts with WATCH_FOLDER and WATCH_KILL.
- * Each thing is logged after it has happened; the end (SIGKILL) comes instead of the chosen one. Points are fsyncs,
- * renames, truncations, removals and sends; writes are counted apart, since there are so many. With `watch_fail_at`
- * one read, write, fsync or rename is answered with an I/O error instead.
+ * Inactive until `watch_begin` is called, or the process starts with WATCH_FOLDER and WATCH_KILL set. Operations are
+ * logged after they complete; SIGKILL is delivered just before the chosen one. Crash points are fsyncs, renames,
+ * truncations, removals and sends. Writes are counted separately because they are so frequent. `watch_fail_at` makes
+ * one read, write, fsync or rename fail with EIO instead.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -24,162 +24,162 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-static char folder[PATH_MAX];
-static size_t folder_length;
+static char directory[PATH_MAX];
+static size_t directory_length;
 static int log_fd = -1;
-static int with_data, fail_at, uses;
-static long kill_at, kill_write, seen, writes;
+static int with_data, fail_at, io_calls;
+static long kill_at, kill_write, crash_points, writes;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 #define REAL(name, type, ...)                                    \
     static type (*real)(__VA_ARGS__);                            \
     if (!real) real = (type(*)(__VA_ARGS__))dlsym(RTLD_NEXT, name)
 
-static void put(const void *data, size_t size) {
+static void write_log(const void *data, size_t size) {
     while (size > 0) {
-        ssize_t done = syscall(SYS_write, log_fd, data, size);
-        if (done <= 0) abort();
-        data = (const char *)data + done;
-        size -= done;
+        ssize_t written = syscall(SYS_write, log_fd, data, size);
+        if (written <= 0) abort();
+        data = (const char *)data + written;
+        size -= written;
     }
 }
 
-/* One line of the log: what, where in the file, the file, the bytes. */
-static void note(char what, int64_t offset, const char *path, const void *data, uint32_t size) {
+/* Append a log record: operation, file offset, path and data. */
+static void log_event(char kind, int64_t offset, const char *path, const void *data, uint32_t size) {
     if (log_fd < 0) return;
     pthread_mutex_lock(&lock);
-    char head[17];
+    char header[17];
     uint32_t length = strlen(path);
-    head[0] = what;
-    memcpy(head + 1, &offset, 8);
-    memcpy(head + 9, &length, 4);
-    memcpy(head + 13, &size, 4);
-    put(head, sizeof head);
-    put(path, length);
-    if (size) put(data, size);
+    header[0] = kind;
+    memcpy(header + 1, &offset, 8);
+    memcpy(header + 9, &length, 4);
+    memcpy(header + 13, &size, 4);
+    write_log(header, sizeof header);
+    write_log(path, length);
+    if (size) write_log(data, size);
     pthread_mutex_unlock(&lock);
 }
 
-static void count(long *counter, long end) {
-    if (__atomic_add_fetch(counter, 1, __ATOMIC_SEQ_CST) == end) syscall(SYS_kill, getpid(), SIGKILL);
+static void count_or_kill(long *counter, long kill_index) {
+    if (__atomic_add_fetch(counter, 1, __ATOMIC_SEQ_CST) == kill_index) syscall(SYS_kill, getpid(), SIGKILL);
 }
 
-static void point(void) { count(&seen, kill_at); }
+static void crash_point(void) { count_or_kill(&crash_points, kill_at); }
 
-static int fails(void) {
-    if (__atomic_add_fetch(&uses, 1, __ATOMIC_SEQ_CST) != fail_at) return 0;
+static int inject_error(void) {
+    if (__atomic_add_fetch(&io_calls, 1, __ATOMIC_SEQ_CST) != fail_at) return 0;
     errno = EIO;
     return 1;
 }
 
-/* Whether this is a file of the folder; its path inside it. */
-static int is_ours(int fd, char *path) {
-    if (!folder_length || fd == log_fd) return 0;
+/* Return whether `fd` is in the watched directory, and store its relative path in `path`. */
+static int is_watched(int fd, char *path) {
+    if (!directory_length || fd == log_fd) return 0;
     char link[40], full[PATH_MAX];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     ssize_t length = readlink(link, full, sizeof full - 1);
-    if (length < (ssize_t)folder_length || memcmp(full, folder, folder_length)) return 0;
+    if (length < (ssize_t)directory_length || memcmp(full, directory, directory_length)) return 0;
     full[length] = 0;
-    if (full[folder_length] && full[folder_length] != '/') return 0;
-    strcpy(path, full[folder_length] ? full + folder_length + 1 : "");
+    if (full[directory_length] && full[directory_length] != '/') return 0;
+    strcpy(path, full[directory_length] ? full + directory_length + 1 : "");
     return !strstr(path, "-shm") && !strstr(path, " (deleted)");
 }
 
-static const char *inside(const char *path) {
-    if (!folder_length || strncmp(path, folder, folder_length) || path[folder_length] != '/') return NULL;
-    return path + folder_length + 1;
+static const char *relative_path(const char *path) {
+    if (!directory_length || strncmp(path, directory, directory_length) || path[directory_length] != '/') return NULL;
+    return path + directory_length + 1;
 }
 
-/* ── for the program that watches ── */
+/* Control interface, called through ctypes. */
 
-void watch_begin(const char *where, const char *log, int data, long end, long end_write) {
-    folder_length = 0;
+void watch_begin(const char *root, const char *log, int data, long kill_index, long kill_write_index) {
+    directory_length = 0;
     if (log_fd >= 0) syscall(SYS_close, log_fd);
     log_fd = *log ? syscall(SYS_openat, AT_FDCWD, log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600) : -1;
-    strncpy(folder, where, sizeof folder - 1);
+    strncpy(directory, root, sizeof directory - 1);
     with_data = data;
-    kill_at = end;
-    kill_write = end_write;
-    seen = writes = 0;
-    folder_length = strlen(folder);
+    kill_at = kill_index;
+    kill_write = kill_write_index;
+    crash_points = writes = 0;
+    directory_length = strlen(directory);
 }
 
-int watch_fail_at(int use) {
-    fail_at = use;
-    return __atomic_exchange_n(&uses, 0, __ATOMIC_SEQ_CST);
+int watch_fail_at(int call_index) {
+    fail_at = call_index;
+    return __atomic_exchange_n(&io_calls, 0, __ATOMIC_SEQ_CST);
 }
 
-long watch_seen(void) { return seen; }
+long watch_seen(void) { return crash_points; }
 long watch_writes(void) { return writes; }
 
-/* A word of the program itself, in its place between the writes. */
-void watch_mark(const char *text) { note('m', 0, text, NULL, 0); }
+/* Insert a marker into the log, ordered with the writes. */
+void watch_mark(const char *text) { log_event('m', 0, text, NULL, 0); }
 
-/* Something leaves the program for another one. */
-void watch_send(void) { point(); }
+/* Count an outgoing message as a crash point. */
+void watch_send(void) { crash_point(); }
 
-__attribute__((constructor)) static void begin(void) {
-    const char *where = getenv("WATCH_FOLDER"), *end = getenv("WATCH_KILL"), *log = getenv("WATCH_LOG");
-    if (where && end) watch_begin(where, log ? log : "", 0, atol(end), 0);
-    unsetenv("WATCH_FOLDER"); /* for this process, not for its children */
+__attribute__((constructor)) static void init_from_environment(void) {
+    const char *root = getenv("WATCH_FOLDER"), *kill_index = getenv("WATCH_KILL"), *log = getenv("WATCH_LOG");
+    if (root && kill_index) watch_begin(root, log ? log : "", 0, atol(kill_index), 0);
+    unsetenv("WATCH_FOLDER"); /* do not watch child processes */
 }
 
-/* ── the disk ── */
+/* File system calls. */
 
-static int synced(int fd, int (*real)(int)) {
+static int intercept_sync(int fd, int (*real)(int)) {
     char path[PATH_MAX];
-    int ours = is_ours(fd, path);
-    if (ours) point();
-    if (ours && fails()) return -1;
+    int watched = is_watched(fd, path);
+    if (watched) crash_point();
+    if (watched && inject_error()) return -1;
     int result = real(fd);
-    if (ours && !result) note('s', 0, path, NULL, 0);
+    if (watched && !result) log_event('s', 0, path, NULL, 0);
     return result;
 }
 
 int fsync(int fd) {
     REAL("fsync", int, int);
-    return synced(fd, real);
+    return intercept_sync(fd, real);
 }
 
 int fdatasync(int fd) {
     REAL("fdatasync", int, int);
-    return synced(fd, real);
+    return intercept_sync(fd, real);
 }
 
-/* Writes `data`, at the file's own place where `offset` is -1. */
-static ssize_t written(int fd, const void *data, size_t size, off64_t offset) {
+/* Write `data` at `offset`, or at the current file position if `offset` is -1. */
+static ssize_t intercept_write(int fd, const void *data, size_t size, off64_t offset) {
     REAL("pwrite64", ssize_t, int, const void *, size_t, off64_t);
     char path[PATH_MAX];
-    int ours = is_ours(fd, path);
-    if (ours) count(&writes, kill_write);
-    if (ours && fails()) return -1;
+    int watched = is_watched(fd, path);
+    if (watched) count_or_kill(&writes, kill_write);
+    if (watched && inject_error()) return -1;
     if (offset < 0) {
         ssize_t result = syscall(SYS_write, fd, data, size);
-        if (ours && with_data && result > 0) note('w', lseek(fd, 0, SEEK_CUR) - result, path, data, result);
+        if (watched && with_data && result > 0) log_event('w', lseek(fd, 0, SEEK_CUR) - result, path, data, result);
         return result;
     }
     ssize_t result = real(fd, data, size, offset);
-    if (ours && with_data && result > 0) note('w', offset, path, data, result);
+    if (watched && with_data && result > 0) log_event('w', offset, path, data, result);
     return result;
 }
 
-ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset) { return written(fd, data, size, offset); }
-ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) { return written(fd, data, size, offset); }
-ssize_t write(int fd, const void *data, size_t size) { return written(fd, data, size, -1); }
+ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset) { return intercept_write(fd, data, size, offset); }
+ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) { return intercept_write(fd, data, size, offset); }
+ssize_t write(int fd, const void *data, size_t size) { return intercept_write(fd, data, size, -1); }
 
 ssize_t pread64(int fd, void *data, size_t size, off64_t offset) {
     REAL("pread64", ssize_t, int, void *, size_t, off64_t);
     char path[PATH_MAX];
-    return is_ours(fd, path) && fails() ? -1 : real(fd, data, size, offset);
+    return is_watched(fd, path) && inject_error() ? -1 : real(fd, data, size, offset);
 }
 
 int ftruncate64(int fd, off64_t size) {
     REAL("ftruncate64", int, int, off64_t);
     char path[PATH_MAX];
-    int ours = is_ours(fd, path);
-    if (ours) point();
+    int watched = is_watched(fd, path);
+    if (watched) crash_point();
     int result = real(fd, size);
-    if (ours && !result) note('t', size, path, NULL, 0);
+    if (watched && !result) log_event('t', size, path, NULL, 0);
     return result;
 }
 
@@ -187,48 +187,48 @@ int ftruncate(int fd, off_t size) { return ftruncate64(fd, size); }
 
 int rename(const char *old, const char *new) {
     REAL("rename", int, const char *, const char *);
-    const char *from = inside(old), *to = inside(new);
-    if (from && to) point();
-    if (from && to && fails()) return -1;
+    const char *from = relative_path(old), *to = relative_path(new);
+    if (from && to) crash_point();
+    if (from && to && inject_error()) return -1;
     int result = real(old, new);
-    if (from && to && !result) note('r', 0, from, to, strlen(to));
+    if (from && to && !result) log_event('r', 0, from, to, strlen(to));
     return result;
 }
 
 int mkdir(const char *path, mode_t mode) {
     REAL("mkdir", int, const char *, mode_t);
-    const char *made = inside(path);
-    if (made) point();
+    const char *relative = relative_path(path);
+    if (relative) crash_point();
     int result = real(path, mode);
-    if (made && !result) note('d', 0, made, NULL, 0);
+    if (relative && !result) log_event('d', 0, relative, NULL, 0);
     return result;
 }
 
 int unlink(const char *path) {
     REAL("unlink", int, const char *);
-    const char *gone = inside(path);
-    if (gone) point();
+    const char *relative = relative_path(path);
+    if (relative) crash_point();
     int result = real(path);
-    if (gone && !result) note('u', 0, gone, NULL, 0);
+    if (relative && !result) log_event('u', 0, relative, NULL, 0);
     return result;
 }
 
-/* ── the lines ── */
+/* Socket calls. */
 
-static int is_line(int fd) {
+static int is_connected_socket(int fd) {
     struct sockaddr_storage peer;
     socklen_t size = sizeof peer;
-    return folder_length && !getpeername(fd, (struct sockaddr *)&peer, &size) && peer.ss_family != AF_UNSPEC;
+    return directory_length && !getpeername(fd, (struct sockaddr *)&peer, &size) && peer.ss_family != AF_UNSPEC;
 }
 
 ssize_t send(int fd, const void *data, size_t size, int flags) {
     REAL("send", ssize_t, int, const void *, size_t, int);
-    if (is_line(fd)) point();
+    if (is_connected_socket(fd)) crash_point();
     return real(fd, data, size, flags);
 }
 
 ssize_t sendmsg(int fd, const struct msghdr *message, int flags) {
     REAL("sendmsg", ssize_t, int, const struct msghdr *, int);
-    if (is_line(fd)) point();
+    if (is_connected_socket(fd)) crash_point();
     return real(fd, message, flags);
 }

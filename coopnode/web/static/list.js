@@ -1,37 +1,37 @@
-// Opens a shopping list from a link, and preserves a trip's checkboxes and URL across reloads.
-// The list is in the URL fragment, which browsers never send, so it is submitted with a form.
+// Opens a shared shopping list, and keeps a trip plan's checked items and URL across reloads. The list is in the URL
+// fragment, which browsers do not send, so it is submitted with a form.
 "use strict";
-const opened = document.querySelector("form[data-opens]");
-const [list, said] = location.hash.slice(1).split("?");
-if (opened && /^[\w-]+$/.test(list)) {
-  for (const one of opened.elements) one.disabled = true;
-  for (const [name, value] of [["list", list], ...new URLSearchParams(said)]) {
-    const held = document.createElement("input");
-    Object.assign(held, { type: "hidden", name, value });
-    opened.append(held);
+const listForm = document.querySelector("form[data-opens]");
+const [encodedList, listQuery] = location.hash.slice(1).split("?");
+if (listForm && /^[\w-]+$/.test(encodedList)) {
+  for (const control of listForm.elements) control.disabled = true;
+  for (const [name, value] of [["list", encodedList], ...new URLSearchParams(listQuery)]) {
+    const input = document.createElement("input");
+    Object.assign(input, { type: "hidden", name, value });
+    listForm.append(input);
   }
-  opened.action = opened.dataset.opens;
-  opened.submit();
+  listForm.action = listForm.dataset.opens;
+  listForm.submit();
 }
 
 const plan = document.querySelector("[data-plan]");
 if (plan) {
-  const place = `/list/plan#${plan.dataset.plan}`;
-  history.replaceState(null, "", place);
-  const ticked = new Set(JSON.parse(localStorage.getItem(place) ?? "[]"));
-  for (const box of plan.querySelectorAll("[data-tick]")) {
-    box.checked = ticked.has(box.dataset.tick);
-    box.addEventListener("change", () => {
-      ticked[box.checked ? "add" : "delete"](box.dataset.tick);
-      localStorage.setItem(place, JSON.stringify([...ticked]));
+  const planUrl = `/list/plan#${plan.dataset.plan}`;
+  history.replaceState(null, "", planUrl);
+  const checkedItems = new Set(JSON.parse(localStorage.getItem(planUrl) ?? "[]"));
+  for (const checkbox of plan.querySelectorAll("[data-tick]")) {
+    checkbox.checked = checkedItems.has(checkbox.dataset.tick);
+    checkbox.addEventListener("change", () => {
+      checkedItems[checkbox.checked ? "add" : "delete"](checkbox.dataset.tick);
+      localStorage.setItem(planUrl, JSON.stringify([...checkedItems]));
     });
   }
-  // Show progress during requests that take several seconds.
-  const proving = plan.querySelector("[data-busy]");
-  proving?.form.addEventListener("submit", ({ submitter }) => {
-    if (submitter === proving) proving.textContent = proving.dataset.busy;
+  // Show progress, because this request can take several seconds.
+  const busyButton = plan.querySelector("[data-busy]");
+  busyButton?.form.addEventListener("submit", ({ submitter }) => {
+    if (submitter === busyButton) busyButton.textContent = busyButton.dataset.busy;
   });
-  const print = plan.querySelector("[data-print]");
-  print.hidden = false;
-  print.addEventListener("click", () => window.print());
+  const printButton = plan.querySelector("[data-print]");
+  printButton.hidden = false;
+  printButton.addEventListener("click", () => window.print());
 }

@@ -18,7 +18,7 @@ import coopnode
 
 ENTRY_MODULE = "page"
 """The module that imports all others."""
-_IMPORT = re.compile(r'^import \{[^}]*\} from "\./([a-z]+)\.mjs";\n', re.M)
+_IMPORT = re.compile(r'^import \{[^}]*\} from "\./([a-z0-9_]+)\.mjs";\n', re.M)
 _EXPORT = re.compile(r"^export (?=(?:async )?function|class|const|let)", re.M)
 
 

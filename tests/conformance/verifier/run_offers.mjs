@@ -1,20 +1,28 @@
-// node run_offers.mjs browser|own <PROOFS: check offers and references; print the first wrong answer, and what is said.
+// Usage: node run_offers.mjs webcrypto|fallback <PROOFS
+//
+// Verifies offer and testimonial proofs, and prints each one's first failure and report as JSON.
 
 import { readFileSync } from "node:fs";
 
-if (process.argv[2] === "own") Object.defineProperty(globalThis, "crypto", { value: undefined });
+if (process.argv[2] === "fallback") Object.defineProperty(globalThis, "crypto", { value: undefined });
 const load = (name) => import(`../../../coopnode/web/verifier/static/${name}.mjs`);
-const [{ fromHex }, { checkOffer }, { tell }, { checkReference, isOfReference }, { tellReference }] = await Promise.all(
-  ["bytes", "offer", "sentences", "reference", "outcome"].map(load),
-);
+const [
+  { fromHex },
+  { verifyOfferProof },
+  { buildOfferReport },
+  { verifyTestimonialProof, isTestimonialProof },
+  { buildTestimonialReport },
+] = await Promise.all(["bytes", "offer_proof", "offer_report", "testimonial", "testimonial_report"].map(load));
 
 const NOW_MS = 1_780_000_240_000;
-const found = [];
+const reports = [];
 for (const { data, coop } of JSON.parse(readFileSync(0, "utf8"))) {
-  const [look, say] = isOfReference(fromHex(data)) ? [checkReference, tellReference] : [checkOffer, tell];
-  const checked = await look(fromHex(data), { coopId: coop && fromHex(coop), nowMs: NOW_MS });
-  const verdict = Object.values(checked.answers).find((answer) => answer !== "yes") ?? "yes";
-  const { verdict: said, checks, offer } = say(checked, NOW_MS);
-  found.push({ verdict, mark: said.mark, checks, offer });
+  const [verifyProof, buildReport] = isTestimonialProof(fromHex(data))
+    ? [verifyTestimonialProof, buildTestimonialReport]
+    : [verifyOfferProof, buildOfferReport];
+  const verification = await verifyProof(fromHex(data), { coopId: coop && fromHex(coop), nowMs: NOW_MS });
+  const verdict = Object.values(verification.results).find((result) => result !== "yes") ?? "yes";
+  const { verdict: overall, checks, offer } = buildReport(verification, NOW_MS);
+  reports.push({ verdict, status: overall.status, checks, offer });
 }
-console.log(JSON.stringify(found));
+console.log(JSON.stringify(reports));

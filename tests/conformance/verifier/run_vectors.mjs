@@ -1,14 +1,16 @@
-// node run_vectors.mjs browser|own FOLDER: judge all vectors in a folder, and print the verdicts as JSON.
+// Usage: node run_vectors.mjs webcrypto|fallback DIRECTORY
+//
+// Runs all vector files in a directory and prints the results as JSON.
 
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
-const [, , way, folder] = process.argv;
-if (way === "own") Object.defineProperty(globalThis, "crypto", { value: undefined });
-const { judge } = await import("./judge.mjs");
+const [, , backend, directory] = process.argv;
+if (backend === "fallback") Object.defineProperty(globalThis, "crypto", { value: undefined });
+const { runVectorFile } = await import("./vector_runner.mjs");
 
-const found = {};
-for (const name of readdirSync(folder).filter((one) => one.endsWith(".json"))) {
-  found[name.slice(0, -5)] = await judge(readFileSync(join(folder, name), "utf8"));
+const results = {};
+for (const name of readdirSync(directory).filter((file) => file.endsWith(".json"))) {
+  results[name.slice(0, -5)] = await runVectorFile(readFileSync(join(directory, name), "utf8"));
 }
-console.log(JSON.stringify(found));
+console.log(JSON.stringify(results));

@@ -25,8 +25,8 @@ from tests.unit.protocol.offer_cases import OfferCase, offer_cases
 
 HERE = Path(__file__).resolve().parent
 VECTORS = HERE.parents[2] / "protocol" / "vectors"
-CRYPTO_BACKENDS = ("browser", "own")
-""""browser" is WebCrypto, used over HTTPS; "own" is the fallback used over plain HTTP."""
+CRYPTO_BACKENDS = ("webcrypto", "fallback")
+""""webcrypto" is used over HTTPS; "fallback" is the page's own Ed25519 code, used over plain HTTP."""
 
 
 def run_script(script: str, backend: str, *arguments: str, stdin: str = "") -> Any:
@@ -70,7 +70,7 @@ MIN_VECTOR_COUNTS = {
 def test_verifier_passes_vectors(file: str, backend: str) -> None:
     report = run_vectors(backend)[file]
     assert report["failed"] == []
-    assert report["native"] is (backend == "browser")
+    assert report["native"] is (backend == "webcrypto")
     assert {
         op: report["ops"].get(op, 0) >= minimum for op, minimum in MIN_VECTOR_COUNTS[file].items()
     } == dict.fromkeys(MIN_VECTOR_COUNTS[file], True)
@@ -87,7 +87,7 @@ def run_listing_proofs(backend: str) -> Any:
 def test_verifier_agrees_on_listing_proofs(case: OfferCase, backend: str) -> None:
     result = run_listing_proofs(backend)[offer_cases().index(case)]
     assert result["verdict"] == (case.expect.value if case.expect else "yes")
-    assert result["mark"] == ("no" if case.expect or case.name == "no such article" else "yes")
+    assert result["status"] == ("no" if case.expect or case.name == "no such article" else "yes")
 
 
 @pytest.mark.parametrize("backend", CRYPTO_BACKENDS)
@@ -108,12 +108,12 @@ def test_verifier_agrees_on_testimonials(backend: str) -> None:
     rows = [{"data": data.hex(), "coop": chain.coop_id.hex()} for data, _ in examples]
     results = run_script("run_offers.mjs", backend, stdin=json.dumps(rows))
     assert [result["verdict"] for result in results] == [expected for _, expected in examples]
-    assert [result["mark"] for result in results] == ["yes", "yes", "no", "no", "no"]
+    assert [result["status"] for result in results] == ["yes", "yes", "no", "no", "no"]
     shown, guest = results[0]["offer"], results[1]
     assert (shown["title"], shown["price"]) == ("\u2068Half the energy bill\u2069", "Reached")
     assert "Electricity: 900 → 430.5 kWh" in shown["stock"]
     assert "10 h of help" in shown["stock"]
-    assert guest["checks"][0]["text"].startswith(f"A guest of member {ANNA.member_id.hex()[:12]} has signed this on")
+    assert guest["checks"][0]["text"].startswith(f"A guest of member {ANNA.member_id.hex()[:12]} signed this on")
 
 
 def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, found: Any) -> None:
@@ -143,5 +143,5 @@ def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, found: 
     chain.admit(make_member(9))
     add_vector()
     (tmp_path / "extracts.json").write_text(json.dumps({"vectors": vectors}), "utf-8")
-    report = run_script("run_vectors.mjs", "browser", str(tmp_path))["extracts"]
+    report = run_script("run_vectors.mjs", "webcrypto", str(tmp_path))["extracts"]
     assert (report["failed"], report["ops"]) == ([], {"extract": 6})

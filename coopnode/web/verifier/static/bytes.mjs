@@ -1,80 +1,80 @@
-// Bytes, and the one way to say no.
+// Byte helpers and the protocol error type.
 //
-// Everything that is checked here is bytes from somebody who may lie. A broken rule is a Refused with the reason word
-// of the specification, section 12; any other error is a mistake of this page.
+// All input is untrusted. A rule violation throws ProtocolError with a reason code from spec section 12; any other
+// exception is a bug in the verifier.
 
-/** Bytes that break a rule of the specification. */
-export class Refused extends Error {
+/** Input that violates the specification. `reason` is the reason code. */
+export class ProtocolError extends Error {
   constructor(reason, detail = "") {
     super(detail ? `${reason}: ${detail}` : reason);
     this.reason = reason;
   }
 }
 
-/** Refuse with *reason* unless *holds*. */
-export function need(holds, reason, detail) {
-  if (!holds) throw new Refused(reason, detail);
+/** Throw a ProtocolError with `reason` unless `condition` is true. */
+export function ensure(condition, reason, detail) {
+  if (!condition) throw new ProtocolError(reason, detail);
 }
 
-const UTF8 = new TextEncoder();
+const UTF8_ENCODER = new TextEncoder();
 
-export function bytesOf(text) {
-  return UTF8.encode(text);
+export function encodeUtf8(text) {
+  return UTF8_ENCODER.encode(text);
 }
 
-export function join(...parts) {
-  const whole = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
-  let at = 0;
+export function concatBytes(...parts) {
+  const bytes = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
+  let offset = 0;
   for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
+    bytes.set(part, offset);
+    offset += part.length;
   }
-  return whole;
+  return bytes;
 }
 
-/** Return a negative number, 0 or a positive one, as *one* stands before, at or behind *other* in byte order. */
-export function compare(one, other) {
-  const shorter = Math.min(one.length, other.length);
-  for (let at = 0; at < shorter; at++) {
-    if (one[at] !== other[at]) return one[at] - other[at];
+/** Compare lexicographically; return a negative number, zero or a positive number. */
+export function compareBytes(left, right) {
+  const commonLength = Math.min(left.length, right.length);
+  for (let index = 0; index < commonLength; index++) {
+    if (left[index] !== right[index]) return left[index] - right[index];
   }
-  return one.length - other.length;
+  return left.length - right.length;
 }
 
-export function same(one, other) {
-  return one.length === other.length && compare(one, other) === 0;
+export function bytesEqual(left, right) {
+  return left.length === right.length && compareBytes(left, right) === 0;
 }
 
-export function startsWith(whole, start) {
-  return whole.length >= start.length && same(whole.subarray(0, start.length), start);
+export function startsWith(bytes, prefix) {
+  return bytes.length >= prefix.length && bytesEqual(bytes.subarray(0, prefix.length), prefix);
 }
 
-const IN_HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+const HEX_BY_BYTE = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
-export function hex(bytes) {
+export function toHex(bytes) {
   let text = "";
-  for (const byte of bytes) text += IN_HEX[byte];
+  for (const byte of bytes) text += HEX_BY_BYTE[byte];
   return text;
 }
 
-/** Return the bytes of a hex text, or null if it is none. */
+/** Decode a hex string, or return null if it is invalid. */
 export function fromHex(text) {
   if (text.length % 2 || !/^[0-9a-fA-F]*$/.test(text)) return null;
-  return Uint8Array.from({ length: text.length / 2 }, (_, at) => parseInt(text.slice(2 * at, 2 * at + 2), 16));
+  return Uint8Array.from({ length: text.length / 2 }, (_, index) => parseInt(text.slice(2 * index, 2 * index + 2), 16));
 }
 
-/** Return a whole number as *length* bytes, the highest first. */
-export function bigEndian(number, length) {
+/** Encode an unsigned integer as `length` big-endian bytes. */
+export function toBigEndian(number, length) {
   const bytes = new Uint8Array(length);
   let rest = BigInt(number);
-  for (let at = length - 1; at >= 0; at--) {
-    bytes[at] = Number(rest & 255n);
+  for (let index = length - 1; index >= 0; index--) {
+    bytes[index] = Number(rest & 255n);
     rest >>= 8n;
   }
   return bytes;
 }
 
-/** Return the BigInt that bytes say, the lowest first, as Ed25519 has it. */
-export function littleEndian(bytes) {
-  return BigInt("0x" + (hex(Uint8Array.from(bytes).reverse()) || "0"));
+/** Decode little-endian bytes, as used by Ed25519, into a BigInt. */
+export function fromLittleEndian(bytes) {
+  return BigInt("0x" + (toHex(Uint8Array.from(bytes).reverse()) || "0"));
 }

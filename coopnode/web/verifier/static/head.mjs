@@ -1,96 +1,104 @@
-// The signed summary of a catalog, and records that come with their proofs. Specification, sections 8 and 7.7.
+// Heads (signed catalog summaries) and records bundled with their proofs. Spec sections 8 and 7.7.
 
-import { bigEndian, compare, need, same } from "./bytes.mjs";
+import { bytesEqual, compareBytes, ensure, toBigEndian } from "./bytes.mjs";
 import { decode } from "./encoding.mjs";
-import { MEMBER_ID_BYTES, keyFor, needVersionOne } from "./identity.mjs";
-import { covered, openSigned, verify } from "./keys.mjs";
-import { MAX_EPOCH, MAX_INT, bin, int, list, maybe, row, text } from "./shape.mjs";
-import { checkRecord } from "./trie.mjs";
+import { MEMBER_ID_BYTES, checkVersion, getKeyForEpoch } from "./identity.mjs";
+import { buildSigningInput, parseSignedObject, verifySignature } from "./keys.mjs";
+import { verifyRecord } from "./trie.mjs";
+import { MAX_EPOCH, MAX_INT, array, binary, integer, nullable, text, tupleOf } from "./validation.mjs";
 
 const MAX_HEAD_BYTES = 512;
 const MAX_PROVED_BYTES = 1048576;
-const MAX_AHEAD_MS = 300000;
+const MAX_CLOCK_SKEW_MS = 300000;
 
-const any = int(0, MAX_INT);
-const LAYOUT = {
-  version: int(1, 1),
-  memberId: bin(MEMBER_ID_BYTES),
-  stream: int(0, 15),
-  epoch: int(0, MAX_EPOCH),
-  rev: any,
-  instance: bin(8),
-  prev: bin(32),
-  stateRoot: bin(32),
-  records: any,
-  bytes: any,
-  sinceRev: any,
-  opsRoot: bin(32),
-  opsCount: int(0, 1000),
-  opsBytes: int(0, 1048576),
-  flags: int(0, 0),
+const validateUint64 = integer(0, MAX_INT);
+const HEAD_FIELDS = {
+  version: integer(1, 1),
+  memberId: binary(MEMBER_ID_BYTES),
+  stream: integer(0, 15),
+  epoch: integer(0, MAX_EPOCH),
+  rev: validateUint64,
+  instance: binary(8),
+  prev: binary(32),
+  stateRoot: binary(32),
+  records: validateUint64,
+  bytes: validateUint64,
+  sinceRev: validateUint64,
+  opsRoot: binary(32),
+  opsCount: integer(0, 1000),
+  opsBytes: integer(0, 1048576),
+  flags: integer(0, 0),
 };
-const HEAD = row(...Object.values(LAYOUT));
+const HEAD_ROW = tupleOf(...Object.values(HEAD_FIELDS));
 
-/** Read a head, without its signature. */
-export function readHead(data) {
-  const { signature, body, id } = openSigned(data, MAX_HEAD_BYTES);
+/** Decode a head without verifying its signature. */
+export function decodeHead(data) {
+  const { signature, body, id } = parseSignedObject(data, MAX_HEAD_BYTES);
   const value = decode(body, MAX_HEAD_BYTES);
-  if (Array.isArray(value)) needVersionOne(value[0]);
-  const items = HEAD(value);
-  const head = Object.fromEntries(Object.keys(LAYOUT).map((name, place) => [name, items[place]]));
+  if (Array.isArray(value)) checkVersion(value[0]);
+  const items = HEAD_ROW(value);
+  const head = Object.fromEntries(Object.keys(HEAD_FIELDS).map((name, index) => [name, items[index]]));
   const hasOps = head.opsCount !== 0;
-  need((head.sinceRev !== 0) === hasOps && head.sinceRev < head.rev, "out_of_range", "since_rev");
-  need(hasOps || (head.opsBytes === 0 && same(head.opsRoot, bigEndian(0, 32))), "out_of_range", "no operations");
+  ensure((head.sinceRev !== 0) === hasOps && head.sinceRev < head.rev, "out_of_range", "since_rev");
+  ensure(
+    hasOps || (head.opsBytes === 0 && bytesEqual(head.opsRoot, toBigEndian(0, 32))),
+    "out_of_range",
+    "no operations",
+  );
   return { ...head, id, body, signature };
 }
 
-/** Refuse unless the author has signed the head, by its *identity* log. */
+/** Verify a head's signature against its author's resolved identity. */
 export async function verifyHead(head, coopId, identity) {
-  await verify(keyFor(identity, head.epoch), head.signature, covered("head", coopId, head.body));
+  await verifySignature(
+    getKeyForEpoch(identity, head.epoch),
+    head.signature,
+    buildSigningInput("head", coopId, head.body),
+  );
 }
 
-/** When the author's clock says that it has signed, in milliseconds. */
-export function signedMs(head) {
+/** Return the signing time in milliseconds, by the author's clock. */
+export function getSignedMs(head) {
   return Number(BigInt(head.rev) / 1000n);
 }
 
-/** Refuse a head that is dated too far ahead of this clock (8.5). */
-export function needNotFuture(head, nowMs) {
-  need(signedMs(head) <= nowMs + MAX_AHEAD_MS, "future");
+/** Reject a head dated too far ahead of the local clock (8.5). */
+export function checkNotFuture(head, nowMs) {
+  ensure(getSignedMs(head) <= nowMs + MAX_CLOCK_SKEW_MS, "future");
 }
 
-/** Return -1, 0 or 1, as the version of *one* is lower than that of *other*, the same or higher. */
-export function compareVersions(one, other) {
-  const [left, right] = one.epoch === other.epoch ? [one.rev, other.rev] : [one.epoch, other.epoch];
+/** Compare two heads by (epoch, rev); return -1, 0 or 1. */
+export function compareVersions(first, second) {
+  const [left, right] = first.epoch === second.epoch ? [first.rev, second.rev] : [first.epoch, second.epoch];
   return left < right ? -1 : Number(left > right);
 }
 
-/** Refuse unless *later* replaces *current* (8.4). */
-export function needReplaces(later, current) {
-  const order = compareVersions(later, current);
-  need(order !== 0 || same(later.id, current.id), "equivocation");
-  need(order > 0, "stale");
+/** Throw unless `candidate` supersedes `current` (8.4). */
+export function checkHeadSupersedes(candidate, current) {
+  const order = compareVersions(candidate, current);
+  ensure(order !== 0 || bytesEqual(candidate.id, current.id), "equivocation");
+  ensure(order > 0, "stale");
 }
 
-/** Return which of two heads of one version holds: the one with the lower id. */
-export function holding(one, other) {
-  return compare(one.id, other.id) < 0 ? one : other;
+/** Return the winner of two heads with the same version: the one with the lower ID. */
+export function breakTie(left, right) {
+  return compareBytes(left.id, right.id) < 0 ? left : right;
 }
 
-const PROVED = row(
-  int(1, 1),
-  any,
-  list(0, 256, bin(65, 64 + MAX_HEAD_BYTES)),
-  list(0, 256, row(int(0, 255), text(1, 32), bin(1, 96), maybe(bin(0, 16384)), bin(1, 8192))),
+const PROVED_RECORDS_ROW = tupleOf(
+  integer(1, 1),
+  validateUint64,
+  array(0, 256, binary(65, 64 + MAX_HEAD_BYTES)),
+  array(0, 256, tupleOf(integer(0, 255), text(1, 32), binary(1, 96), nullable(binary(0, 16384)), binary(1, 8192))),
 );
 
-/** Return records [{head, collection, key, value}] whose proofs lead to their heads. The heads are not verified yet. */
-export function readProved(data) {
-  const [, , signed, rows] = PROVED(decode(data, MAX_PROVED_BYTES));
-  const heads = signed.map(readHead);
-  return rows.map(([place, collection, key, value, proof]) => {
-    need(place < heads.length, "out_of_range", "no such head");
-    checkRecord(proof, heads[place].stateRoot, collection, key, value);
-    return { head: heads[place], collection, key, value };
+/** Return [{head, collection, key, value}], each verified against its head. Head signatures are not verified. */
+export function decodeProvedRecords(data) {
+  const [, , encodedHeads, rows] = PROVED_RECORDS_ROW(decode(data, MAX_PROVED_BYTES));
+  const heads = encodedHeads.map(decodeHead);
+  return rows.map(([headIndex, collection, key, value, proof]) => {
+    ensure(headIndex < heads.length, "out_of_range", "no such head");
+    verifyRecord(proof, heads[headIndex].stateRoot, collection, key, value);
+    return { head: heads[headIndex], collection, key, value };
   });
 }

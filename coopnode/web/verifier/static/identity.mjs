@@ -1,131 +1,141 @@
-// Who speaks for a member: a tiny log of key changes. Specification, section 4.
+// Member identity: the log of key rotations that determines who signs for a member. Spec section 4.
 //
-// A function of the set of statements alone, never of the order in which they came.
+// The result depends only on the set of statements, not on their order of arrival.
 
-import { Refused, hex, need, same, startsWith } from "./bytes.mjs";
+import { ProtocolError, bytesEqual, ensure, startsWith, toHex } from "./bytes.mjs";
 import { decode } from "./encoding.mjs";
-import { sha256 } from "./hashing.mjs";
-import { NO_COOP, covered, openSigned, publicKey, verify } from "./keys.mjs";
-import { MAX_EPOCH, bin, fields, int, list, maybe, word } from "./shape.mjs";
+import { NO_COOP, buildSigningInput, parseSignedObject, validatePublicKey, verifySignature } from "./keys.mjs";
+import { sha256 } from "./sha2.mjs";
+import { MAX_EPOCH, array, binary, integer, mapOf, nullable, oneOf } from "./validation.mjs";
 
 export const MAX_STATEMENT_BYTES = 16384;
 export const MEMBER_ID_BYTES = 20;
 
-const keyField = (value) => publicKey(bin(32)(value));
-const IDENTITY = fields({
-  v: int(1, 1),
-  kind: word("identity"),
-  seq: int(0, 2 ** 32),
-  prev: maybe(bin(32)),
-  rotation: list(1, 8, keyField),
-  key: keyField,
-  epoch: int(0, MAX_EPOCH),
-  next: maybe(bin(32)),
-  by: keyField,
+const validateKeyField = (value) => validatePublicKey(binary(32)(value));
+const IDENTITY_FIELDS = mapOf({
+  v: integer(1, 1),
+  kind: oneOf("identity"),
+  seq: integer(0, 2 ** 32),
+  prev: nullable(binary(32)),
+  rotation: array(1, 8, validateKeyField),
+  key: validateKeyField,
+  epoch: integer(0, MAX_EPOCH),
+  next: nullable(binary(32)),
+  by: validateKeyField,
 });
 
-/** Refuse a number that is another version than 1, whatever follows: a later one may have another shape (2.3). */
-export function needVersionOne(version) {
+/** Reject any version but 1. Call it before other checks, because later versions may differ in shape (2.3). */
+export function checkVersion(version) {
   const isNumber = typeof version === "number" || typeof version === "bigint";
-  need(!isNumber || version === 1, "wrong_version");
+  ensure(!isNumber || version === 1, "wrong_version");
 }
 
-/** Read an identity statement and verify its own signature. Whether `by` had the right is a question about the log. */
-export async function readIdentity(data) {
-  const { signature, body, id } = openSigned(data, MAX_STATEMENT_BYTES);
+/** Decode an identity statement and verify its signature. The signer's authority is checked on resolution. */
+export async function decodeIdentityStatement(data) {
+  const { signature, body, id } = parseSignedObject(data, MAX_STATEMENT_BYTES);
   const value = decode(body, MAX_STATEMENT_BYTES);
-  if (value instanceof Map) needVersionOne(value.get("v"));
-  const said = IDENTITY(value);
-  need((said.seq === 0) === (said.prev === null), "not_successor", "only the first statement has no predecessor");
-  await verify(said.by, signature, covered("identity", NO_COOP, body));
-  if (said.seq === 0)
-    need(
-      said.rotation.some((key) => same(key, said.by)),
+  if (value instanceof Map) checkVersion(value.get("v"));
+  const fields = IDENTITY_FIELDS(value);
+  ensure((fields.seq === 0) === (fields.prev === null), "not_successor", "only the first statement has no predecessor");
+  await verifySignature(fields.by, signature, buildSigningInput("identity", NO_COOP, body));
+  if (fields.seq === 0)
+    ensure(
+      fields.rotation.some((key) => bytesEqual(key, fields.by)),
       "not_successor",
     );
-  return { ...said, id };
+  return { ...fields, id };
 }
 
-/** Return by what right *later* follows *earlier*: 0 is the strongest. */
-export function priority(later, earlier) {
-  need(later.prev !== null && same(later.prev, earlier.id), "not_successor");
-  need(later.epoch > earlier.epoch, "epoch_not_fenced");
-  need(later.seq === earlier.seq + 1, "unsettled");
-  if (earlier.next !== null && same(earlier.next, sha256(later.by))) return 0;
-  const place = earlier.rotation.findIndex((key) => same(key, later.by));
-  need(place >= 0, "unsettled");
-  return place + 1;
+/** Return the priority of the key that signed `successor`; 0 is highest. Throws if it cannot follow `previous`. */
+export function getSignerPriority(successor, previous) {
+  ensure(successor.prev !== null && bytesEqual(successor.prev, previous.id), "not_successor");
+  ensure(successor.epoch > previous.epoch, "epoch_not_fenced");
+  ensure(successor.seq === previous.seq + 1, "unsettled");
+  if (previous.next !== null && bytesEqual(previous.next, sha256(successor.by))) return 0;
+  const index = previous.rotation.findIndex((key) => bytesEqual(key, successor.by));
+  ensure(index >= 0, "unsettled");
+  return index + 1;
 }
 
-function priorityOrNull(later, earlier) {
+function getPriorityOrNull(successor, previous) {
   try {
-    return priority(later, earlier);
+    return getSignerPriority(successor, previous);
   } catch (error) {
-    if (error instanceof Refused) return null;
+    if (error instanceof ProtocolError) return null;
     throw error;
   }
 }
 
-/** The statements of one member, and the way back from the one that an official page has on record for it. */
-class Pool {
-  constructor(statements, memberId, settled) {
-    const byId = new Map(statements.map((one) => [hex(one.id), one]));
-    const firsts = [...byId.values()].filter(
-      (one) => one.seq === 0 && (memberId === null || startsWith(one.id, memberId)),
+/** One member's identity statements, and the ancestry of the statement recorded in a finalized block. */
+class IdentityGraph {
+  constructor(statements, memberId, recordedId) {
+    const byId = new Map(statements.map((statement) => [toHex(statement.id), statement]));
+    const roots = [...byId.values()].filter(
+      (statement) => statement.seq === 0 && (memberId === null || startsWith(statement.id, memberId)),
     );
-    need(firsts.length === 1, "not_successor", "no first statement, or several");
-    this.first = firsts[0];
+    ensure(roots.length === 1, "not_successor", "no first statement, or several");
+    this.first = roots[0];
     this.statements = [...byId.values()];
-    this.path = new Set();
-    for (let id = settled; id !== null && !this.path.has(hex(id)); id = byId.get(hex(id))?.prev ?? null) {
-      this.path.add(hex(id));
+    this.recordedAncestry = new Set();
+    for (
+      let id = recordedId;
+      id !== null && !this.recordedAncestry.has(toHex(id));
+      id = byId.get(toHex(id))?.prev ?? null
+    ) {
+      this.recordedAncestry.add(toHex(id));
     }
   }
 
-  /** Return {official, able}: who follows by the page on record, and [{one, by}] who follows by a right. */
-  after(last) {
-    const next = this.statements.filter((one) => one.prev !== null && same(one.prev, last.id));
-    const official = next.find((one) => this.path.has(hex(one.id)) && one.epoch > last.epoch);
-    const able = next.map((one) => ({ one, by: priorityOrNull(one, last) })).filter(({ by }) => by !== null);
-    return { official, able };
+  /** Return the successor on the recorded branch, if any, and all authorized ones as {statement, rank}. */
+  getSuccessors(last) {
+    const successors = this.statements.filter(
+      (statement) => statement.prev !== null && bytesEqual(statement.prev, last.id),
+    );
+    const recorded = successors.find(
+      (statement) => this.recordedAncestry.has(toHex(statement.id)) && statement.epoch > last.epoch,
+    );
+    const candidates = successors
+      .map((statement) => ({ statement, rank: getPriorityOrNull(statement, last) }))
+      .filter(({ rank }) => rank !== null);
+    return { recorded, candidates };
   }
 }
 
 /**
- * Return the log {memberId, log, isFrozen} of one member from statements in any order.
+ * Resolve statements in any order into {memberId, log, isFrozen}.
  *
- * *settled* is the id of the statement that an official page has on record for the member.
+ * `recordedId` is the ID of the statement that a finalized block records for the member.
  */
-export function fold(statements, memberId = null, settled = null) {
-  const pool = new Pool(statements, memberId, settled);
-  const log = [pool.first];
+export function resolveIdentity(statements, memberId = null, recordedId = null) {
+  const graph = new IdentityGraph(statements, memberId, recordedId);
+  const log = [graph.first];
   for (;;) {
-    const { official, able } = pool.after(log.at(-1));
-    const best = Math.min(...able.map(({ by }) => by));
-    const strongest = able.filter(({ by }) => by === best);
-    if (!official && strongest.length !== 1) {
-      return { memberId: pool.first.id.subarray(0, MEMBER_ID_BYTES), log, isFrozen: strongest.length > 1 };
+    const { recorded, candidates } = graph.getSuccessors(log.at(-1));
+    const bestRank = Math.min(...candidates.map(({ rank }) => rank));
+    const winners = candidates.filter(({ rank }) => rank === bestRank);
+    if (!recorded && winners.length !== 1) {
+      return { memberId: graph.first.id.subarray(0, MEMBER_ID_BYTES), log, isFrozen: winners.length > 1 };
     }
-    log.push(official ?? strongest[0].one);
+    log.push(recorded ?? winners[0].statement);
   }
 }
 
-/** Return every statement that leads back to the first one, also on branches that have lost (10.3). */
-export function branches(statements, memberId, settled) {
-  const pool = new Pool(statements, memberId, settled);
-  const found = new Set([pool.first]);
-  for (const one of found) {
-    // it grows while it is walked
-    const { official, able } = pool.after(one);
-    for (const next of [official, ...able.map((way) => way.one)]) if (next) found.add(next);
+/** Return every statement that descends from the first one, including losing branches (10.3). */
+export function collectBranches(statements, memberId, recordedId) {
+  const graph = new IdentityGraph(statements, memberId, recordedId);
+  const reachable = new Set([graph.first]);
+  for (const statement of reachable) {
+    // Iteration also visits the entries added below.
+    const { recorded, candidates } = graph.getSuccessors(statement);
+    for (const next of [recorded, ...candidates.map((candidate) => candidate.statement)]) if (next) reachable.add(next);
   }
-  return [...found];
+  return [...reachable];
 }
 
-/** Return the key that signs a member's objects of an epoch (4.4). */
-export function keyFor({ log, isFrozen }, epoch) {
-  const holding = log.filter((one) => one.epoch <= epoch).at(-1);
-  need(holding !== undefined, "epoch_not_fenced");
-  need(!isFrozen || epoch <= log.at(-1).epoch, "identity_frozen");
-  return holding.key;
+/** Return the member's signing key for `epoch` (4.4). */
+export function getKeyForEpoch({ log, isFrozen }, epoch) {
+  const current = log.filter((statement) => statement.epoch <= epoch).at(-1);
+  ensure(current !== undefined, "epoch_not_fenced");
+  ensure(!isFrozen || epoch <= log.at(-1).epoch, "identity_frozen");
+  return current.key;
 }

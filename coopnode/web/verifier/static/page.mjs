@@ -1,147 +1,163 @@
-// The page itself: what is typed, dropped or linked to goes in, sentences come out.
+// Entry point of the verification page: reads a URL or proof file and renders the report.
 //
-// Writes text only, never markup: everything that is shown was chosen by somebody who may not be honest.
+// Displayed values are untrusted, so they are only ever inserted as text, never as markup.
 
-import { Trouble, fetchProof, isNamed, readAddress, readUrl } from "./asking.mjs";
-import { fromHex, hex } from "./bytes.mjs";
-import { latestOf, rememberCoop, rememberLatest, rememberedCoop } from "./memory.mjs";
-import { checkOffer } from "./offer.mjs";
-import { tellReference } from "./outcome.mjs";
-import { checkReference, isOfReference } from "./reference.mjs";
-import { grouped, tell } from "./sentences.mjs";
+import { UserFacingError, fetchProof, isTargetFragment, parseTargetUrl, parseUrl } from "./api.mjs";
+import { fromHex, toHex } from "./bytes.mjs";
+import { verifyOfferProof } from "./offer_proof.mjs";
+import { buildOfferReport, formatCoopId } from "./offer_report.mjs";
+import { loadCoopId, loadLatestVersion, saveCoopId, saveLatestVersion } from "./storage.mjs";
+import { isTestimonialProof, verifyTestimonialProof } from "./testimonial.mjs";
+import { buildTestimonialReport } from "./testimonial_report.mjs";
 
-const at = (id) => document.getElementById(id);
-const SPOKEN = { yes: "Right: ", no: "Wrong: ", open: "For you to look at: " };
+const byId = (id) => document.getElementById(id);
+const SCREEN_READER_LABELS = { yes: "Passed: ", no: "Failed: ", open: "Needs your attention: " };
 
-let kept = null; // the proof that is shown, to check it again with another co-op id
+let currentProof = null; // Kept so that it can be verified again with another co-op ID.
 
-function element(name, properties, ...children) {
-  const made = Object.assign(document.createElement(name), properties);
-  made.append(...children);
-  return made;
+function createElement(name, properties, ...children) {
+  const element = Object.assign(document.createElement(name), properties);
+  element.append(...children);
+  return element;
 }
 
-/** Return the co-op id that was typed, or null for none. */
-function typedCoop() {
-  const text = at("coop").value.replace(/[^0-9a-z]/gi, "");
+/** Return the co-op ID from the form, or null if the field is empty. */
+function readCoopIdInput() {
+  const text = byId("coop").value.replace(/[^0-9a-z]/gi, "");
   const id = text.length === 64 ? fromHex(text) : null;
-  if (text && !id)
-    throw new Trouble("The number of a co-op has 64 digits and letters from a to f. Please look at it again.");
+  if (text && !id) throw new UserFacingError("A co-op ID has 64 characters (0-9 and a-f). Check it and try again.");
   return id;
 }
 
-async function check(data, wanted) {
-  const coopId = typedCoop();
+async function verifyAndRender(data, expected) {
+  const coopId = readCoopIdInput();
   const nowMs = Date.now();
-  const coop = coopId && hex(coopId);
-  const [look, say] = isOfReference(data) ? [checkReference, tellReference] : [checkOffer, tell];
-  const checked = await look(data, { coopId, wanted, nowMs, latest: (member) => coop && latestOf(coop, member) });
-  const { answers, found } = checked;
-  if (coop && answers.coop === "yes") rememberCoop(coop);
-  if (coop && answers.timely === "yes") rememberLatest(coop, hex(found.head.memberId), found.head);
-  kept = { data, wanted };
-  show(say(checked, nowMs), data);
+  const coop = coopId && toHex(coopId);
+  const [verifyProof, buildReport] = isTestimonialProof(data)
+    ? [verifyTestimonialProof, buildTestimonialReport]
+    : [verifyOfferProof, buildOfferReport];
+  const verification = await verifyProof(data, {
+    coopId,
+    expected,
+    nowMs,
+    getLatestVersion: (member) => coop && loadLatestVersion(coop, member),
+  });
+  const { results, details } = verification;
+  if (coop && results.coop === "yes") saveCoopId(coop);
+  if (coop && results.freshness === "yes") saveLatestVersion(coop, toHex(details.head.memberId), details.head);
+  currentProof = { data, expected };
+  renderReport(buildReport(verification, nowMs), data);
 }
 
-function show({ verdict, offer, checks, limits }, data) {
-  at("banner").className = verdict.mark;
-  at("verdict").textContent = verdict.title;
-  at("meaning").textContent = verdict.text;
-  at("offer").hidden = offer === null;
-  for (const name of ["title", "price", "seller", "stock"]) at(name).textContent = offer?.[name] ?? "";
-  at("checks").replaceChildren(...checks.map(line));
-  at("limits").hidden = verdict.mark === "no";
-  at("limits")
+function renderReport({ verdict, offer, checks, caveats }, data) {
+  byId("banner").className = verdict.status;
+  byId("verdict").textContent = verdict.title;
+  byId("explanation").textContent = verdict.text;
+  byId("offer").hidden = offer === null;
+  for (const name of ["title", "price", "seller", "stock"]) byId(name).textContent = offer?.[name] ?? "";
+  byId("checks").replaceChildren(...checks.map(renderCheck));
+  byId("caveats").hidden = verdict.status === "no";
+  byId("caveats")
     .querySelector("ul")
-    .replaceChildren(...limits.map((text) => element("li", { textContent: text })));
-  URL.revokeObjectURL(at("keep-proof").href);
-  at("keep-proof").href = URL.createObjectURL(new Blob([data]));
-  at("result").hidden = false;
-  at("another").hidden = false;
-  at("ask-title").textContent = "Check again, or another offer";
-  at("verdict").focus();
+    .replaceChildren(...caveats.map((text) => createElement("li", { textContent: text })));
+  URL.revokeObjectURL(byId("save-proof").href);
+  byId("save-proof").href = URL.createObjectURL(new Blob([data]));
+  byId("result").hidden = false;
+  byId("other-node").hidden = false;
+  byId("form-title").textContent = "Verify again or enter another listing";
+  byId("verdict").focus();
 }
 
-function line({ mark, text, reason, number }) {
-  const said = element("div", {}, element("span", { className: "unseen", textContent: SPOKEN[mark] }), text);
-  if (reason) said.append(element("span", { className: "reason", textContent: ` (${reason})` }));
-  if (number) {
-    const agree = element("button", { type: "button", className: "small", textContent: "It is the same number" });
-    agree.addEventListener("click", () => {
-      at("coop").value = number;
-      work(() => check(kept.data, kept.wanted));
+function renderCheck({ status, text, reason, coopIdText }) {
+  const content = createElement(
+    "div",
+    {},
+    createElement("span", { className: "unseen", textContent: SCREEN_READER_LABELS[status] }),
+    text,
+  );
+  if (reason) content.append(createElement("span", { className: "reason", textContent: ` (${reason})` }));
+  if (coopIdText) {
+    const confirmButton = createElement("button", { type: "button", className: "small", textContent: "The IDs match" });
+    confirmButton.addEventListener("click", () => {
+      byId("coop").value = coopIdText;
+      runTask(() => verifyAndRender(currentProof.data, currentProof.expected));
     });
-    said.append(element("span", { className: "number", textContent: number }), agree);
+    content.append(createElement("span", { className: "number", textContent: coopIdText }), confirmButton);
   }
-  return element("li", { className: mark }, element("span", { className: "mark", ariaHidden: "true" }), said);
+  return createElement(
+    "li",
+    { className: status },
+    createElement("span", { className: "mark", ariaHidden: "true" }),
+    content,
+  );
 }
 
-/** Do what was asked; say in a sentence what went wrong. */
-async function work(task) {
-  at("trouble").hidden = true;
+/** Run an async UI task with a busy indicator, and display any error. */
+async function runTask(task) {
+  byId("error").hidden = true;
   document.body.ariaBusy = "true";
   try {
     await task();
   } catch (error) {
-    if (!(error instanceof Trouble)) console.error(error);
-    at("result").hidden = true;
-    at("trouble").textContent =
-      error instanceof Trouble ? error.message : "This page has made a mistake. Nothing was checked.";
-    at("trouble").hidden = false;
+    if (!(error instanceof UserFacingError)) console.error(error);
+    byId("result").hidden = true;
+    byId("error").textContent =
+      error instanceof UserFacingError ? error.message : "An unexpected error occurred. Nothing was verified.";
+    byId("error").hidden = false;
   } finally {
     document.body.ariaBusy = "false";
   }
 }
 
-async function checkAddress() {
-  typedCoop(); // a slip of the pen is told before anybody is asked
-  const address = at("address").value.trim();
-  if (!address && kept) return check(kept.data, kept.wanted);
-  if (!address) throw new Trouble("Enter the address of an offer, or open a proof that you have kept.");
-  const wanted = readAddress(address);
-  const node = at("node").value.trim() ? readUrl(at("node").value).origin : wanted.node;
-  return check(await fetchProof({ ...wanted, node }), wanted);
+async function verifyFromUrl() {
+  readCoopIdInput(); // Report a mistyped ID before making a request.
+  const address = byId("address").value.trim();
+  if (!address && currentProof) return verifyAndRender(currentProof.data, currentProof.expected);
+  if (!address) throw new UserFacingError("Enter a listing URL or open a saved proof.");
+  const expected = parseTargetUrl(address);
+  const node = byId("node").value.trim() ? parseUrl(byId("node").value).origin : expected.node;
+  return verifyAndRender(await fetchProof({ ...expected, node }), expected);
 }
 
-async function checkFile(file) {
-  at("address").value = "";
-  return check(new Uint8Array(await file.arrayBuffer()), null);
+async function verifyFromFile(file) {
+  byId("address").value = "";
+  return verifyAndRender(new Uint8Array(await file.arrayBuffer()), null);
 }
 
-at("ask").addEventListener("submit", (submitted) => {
-  submitted.preventDefault();
-  work(checkAddress);
+byId("verify-form").addEventListener("submit", (event) => {
+  event.preventDefault();
+  runTask(verifyFromUrl);
 });
-at("file").addEventListener("change", ({ target }) => {
+byId("file").addEventListener("change", ({ target }) => {
   const [file] = target.files;
-  if (file) work(() => checkFile(file)).then(() => (target.value = ""));
+  if (file) runTask(() => verifyFromFile(file)).then(() => (target.value = ""));
 });
 for (const [name, isOver] of [
   ["dragover", true],
   ["dragleave", false],
   ["drop", false],
 ]) {
-  document.addEventListener(name, (dragged) => {
-    dragged.preventDefault();
+  document.addEventListener(name, (event) => {
+    event.preventDefault();
     document.querySelector("main").classList.toggle("over", isOver);
   });
 }
 for (const name of ["drop", "paste"]) {
-  document.addEventListener(name, (given) => {
-    const [file] = (given.dataTransfer ?? given.clipboardData).files;
-    if (file) work(() => checkFile(file));
+  document.addEventListener(name, (event) => {
+    const [file] = (event.dataTransfer ?? event.clipboardData).files;
+    if (file) runTask(() => verifyFromFile(file));
   });
 }
 
-/** Begin with what a link has named: the address of this page, `#`, and the path of a listing or a reference. */
-function begin() {
-  if (!isNamed(location.hash)) return;
-  at("address").value = location.origin + location.hash.slice(1);
-  work(checkAddress);
+/** Verify the listing or testimonial named in this page's URL fragment, if any. */
+function verifyFromFragment() {
+  if (!isTargetFragment(location.hash)) return;
+  byId("address").value = location.origin + location.hash.slice(1);
+  runTask(verifyFromUrl);
 }
 
-const known = rememberedCoop();
-if (known) at("coop").value = grouped(known);
-at("keep-page").hidden = location.protocol === "file:";
-addEventListener("hashchange", begin);
-begin();
+const savedCoopId = loadCoopId();
+if (savedCoopId) byId("coop").value = formatCoopId(savedCoopId);
+byId("save-page").hidden = location.protocol === "file:";
+addEventListener("hashchange", verifyFromFragment);
+verifyFromFragment();

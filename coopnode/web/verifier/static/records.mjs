@@ -1,10 +1,10 @@
-// What a catalog may say: listing, stock, profile. Specification, section 6.
+// Schemas of catalog records, such as listings, stock and profiles. Spec section 6.
 //
-// A record that breaks a rule here counts as absent. Unknown fields are ignored, so that a newer node can say more.
+// An invalid record counts as absent. Unknown fields are ignored for forward compatibility.
 
-import { Refused, bytesOf, hex, join, need } from "./bytes.mjs";
+import { ProtocolError, concatBytes, encodeUtf8, ensure, toHex } from "./bytes.mjs";
 import { decode } from "./encoding.mjs";
-import { MAX_MS, bin, bool, int, lines, list, row, text } from "./shape.mjs";
+import { MAX_MS, array, binary, boolean, integer, multilineText, text, tupleOf } from "./validation.mjs";
 
 const MAX_VALUE_BYTES = 16384;
 const MAX_AMOUNT = 10 ** 15;
@@ -12,163 +12,166 @@ const SPACE = "[\\u0020\\u00a0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f
 const PADDING = new RegExp(`^${SPACE}|${SPACE}$`);
 
 const matching = (pattern) => (value) => {
-  need(typeof value === "string" && pattern.test(value), "record_value");
+  ensure(typeof value === "string" && pattern.test(value), "record_value");
   return value;
 };
-const link = (value) => matching(/^https?:\/\//)(text(1, 500)(value));
+const validateUrl = (value) => matching(/^https?:\/\//)(text(1, 500)(value));
 
-function gtin(value) {
+function validateGtin(value) {
   matching(/^([0-9]{8}|[0-9]{12,14})$/)(value);
   const digits = Array.from(value, Number).reverse();
-  const sum = digits.reduce((total, digit, place) => total + digit * (place % 2 ? 3 : 1), 0);
-  need(sum % 10 === 0, "record_value", "a wrong check digit");
+  const sum = digits.reduce((total, digit, index) => total + digit * (index % 2 ? 3 : 1), 0);
+  ensure(sum % 10 === 0, "record_value", "a wrong check digit");
   return value;
 }
 
-function attributes(value) {
-  need(value instanceof Map && value.size <= 32, "record_value");
-  return new Map(Array.from(value, ([name, said]) => [text(1, 100)(name), text(0, 500)(said)]));
+function validateAttributes(value) {
+  ensure(value instanceof Map && value.size <= 32, "record_value");
+  return new Map(Array.from(value, ([name, attribute]) => [text(1, 100)(name), text(0, 500)(attribute)]));
 }
 
-function place(value) {
-  need(value instanceof Map && value.size === 2, "record_value");
-  return { lat_e7: int(-9e8, 9e8)(value.get("lat_e7")), lon_e7: int(-18e8, 18e8)(value.get("lon_e7")) };
+function validateCoordinates(value) {
+  ensure(value instanceof Map && value.size === 2, "record_value");
+  return { lat_e7: integer(-9e8, 9e8)(value.get("lat_e7")), lon_e7: integer(-18e8, 18e8)(value.get("lon_e7")) };
 }
 
-const both = (first, second) => (value) => {
-  need(Array.isArray(value) && value.length === 2, "record_value");
+const pairOf = (first, second) => (value) => {
+  ensure(Array.isArray(value) && value.length === 2, "record_value");
   return [first(value[0]), second(value[1])];
 };
 
-function priceSteps(value) {
-  const steps = list(1, 16, both(int(2, 10 ** 9), int(0, MAX_AMOUNT)))(value);
-  need(steps.every(([packs], place) => place === 0 || packs > steps[place - 1][0]), "record_value");
-  return steps;
+function validatePriceTiers(value) {
+  const tiers = array(1, 16, pairOf(integer(2, 10 ** 9), integer(0, MAX_AMOUNT)))(value);
+  ensure(
+    tiers.every(([quantity], index) => index === 0 || quantity > tiers[index - 1][0]),
+    "record_value",
+  );
+  return tiers;
 }
 
-const oneOf = (...words) => matching(new RegExp(`^(${words.join("|")})$`));
-const currency = matching(/^[A-Z]{3}$/);
-const member = bin(20);
-const sku = text(1, 64);
+const keyword = (...choices) => matching(new RegExp(`^(${choices.join("|")})$`));
+const validateCurrency = matching(/^[A-Z]{3}$/);
+const validateMember = binary(20);
+const validateSku = text(1, 64);
 
-const MONEY = ["fee_minor", "free_from_minor", "minimum_minor", "per_km_minor", "per_stop_minor"];
+const MONEY_FIELDS = ["fee_minor", "free_from_minor", "minimum_minor", "per_km_minor", "per_stop_minor"];
 
-const COLLECTIONS = {
+const RECORD_SCHEMAS = {
   listing: {
     required: { title: text(1, 500) },
     optional: {
-      attributes,
+      attributes: validateAttributes,
       brand: text(1, 100),
-      category: list(1, 8, text(1, 100)),
-      currency,
-      gtin,
+      category: array(1, 8, text(1, 100)),
+      currency: validateCurrency,
+      gtin: validateGtin,
       language: text(2, 35),
-      minimum: int(1, 10 ** 9),
+      minimum: integer(1, 10 ** 9),
       mpn: text(1, 100),
-      pack_milli: int(1, MAX_AMOUNT),
-      image_urls: list(1, 16, link),
-      images: list(1, 16, bin(32)),
-      price_minor: int(0, MAX_AMOUNT),
-      price_steps: priceSteps,
-      tags: list(1, 32, text(1, 100)),
-      tax_bp: int(0, 10000),
-      tax_included: bool,
-      text: lines(0, 8000),
+      pack_milli: integer(1, MAX_AMOUNT),
+      image_urls: array(1, 16, validateUrl),
+      images: array(1, 16, binary(32)),
+      price_minor: integer(0, MAX_AMOUNT),
+      price_steps: validatePriceTiers,
+      tags: array(1, 32, text(1, 100)),
+      tax_bp: integer(0, 10000),
+      tax_included: boolean,
+      text: multilineText(0, 8000),
       unit: matching(/^[A-Z0-9]{2,3}$/),
-      url: link,
+      url: validateUrl,
       variant_of: text(1, 64),
-      weight_g: int(0, 10 ** 9),
+      weight_g: integer(0, 10 ** 9),
     },
-    whole: (said) =>
-      "price_minor" in said === "currency" in said && (!("price_steps" in said) || "price_minor" in said),
+    crossCheck: (fields) =>
+      "price_minor" in fields === "currency" in fields && (!("price_steps" in fields) || "price_minor" in fields),
   },
   stock: {
-    required: { updated_at_ms: int(0, MAX_MS) },
-    optional: { quantity_milli: int(0, MAX_AMOUNT), available: bool },
-    whole: (said) => "quantity_milli" in said !== "available" in said,
+    required: { updated_at_ms: integer(0, MAX_MS) },
+    optional: { quantity_milli: integer(0, MAX_AMOUNT), available: boolean },
+    crossCheck: (fields) => "quantity_milli" in fields !== "available" in fields,
   },
   profile: {
     required: { name: text(1, 120) },
     optional: {
-      address: lines(1, 500),
+      address: multilineText(1, 500),
       country: text(2, 2),
       email: text(1, 500),
-      languages: list(1, 16, text(2, 35)),
+      languages: array(1, 16, text(2, 35)),
       opening_hours: text(1, 500),
       phone: text(1, 40),
-      place,
-      text: lines(0, 8000),
-      url: link,
+      place: validateCoordinates,
+      text: multilineText(0, 8000),
+      url: validateUrl,
     },
   },
   storefront: {
     required: { name: text(1, 120) },
-    optional: { color: int(0, 0xffffff), logo: bin(32), text: lines(0, 8000) },
+    optional: { color: integer(0, 0xffffff), logo: binary(32), text: multilineText(0, 8000) },
   },
   section: {
     required: { name: text(1, 120) },
     optional: {
-      goes: oneOf("with", "instead"),
-      goods: list(1, 64, row(member, sku, int(1, 10 ** 9), lines(0, 500))),
-      of: row(member, sku),
-      position: int(0, 10 ** 6),
-      text: lines(0, 8000),
-      together: bool,
+      goes: keyword("with", "instead"),
+      goods: array(1, 64, tupleOf(validateMember, validateSku, integer(1, 10 ** 9), multilineText(0, 500))),
+      of: tupleOf(validateMember, validateSku),
+      position: integer(0, 10 ** 6),
+      text: multilineText(0, 8000),
+      together: boolean,
     },
-    whole: (said) => "goes" in said === "of" in said,
+    crossCheck: (fields) => "goes" in fields === "of" in fields,
   },
   policy: {
     required: { kind: text(1, 40) },
     optional: {
-      category: list(1, 8, text(1, 100)),
-      commission_bp: int(0, 10000),
-      countries: list(1, 250, text(2, 2)),
-      currency,
-      days: both(int(0, 365), int(0, 365)),
-      fee_minor: int(0, MAX_AMOUNT),
-      free_from_minor: int(0, MAX_AMOUNT),
-      members: list(1, 256, member),
-      minimum_minor: int(0, MAX_AMOUNT),
-      max_g: int(1, 10 ** 9),
+      category: array(1, 8, text(1, 100)),
+      commission_bp: integer(0, 10000),
+      countries: array(1, 250, text(2, 2)),
+      currency: validateCurrency,
+      days: pairOf(integer(0, 365), integer(0, 365)),
+      fee_minor: integer(0, MAX_AMOUNT),
+      free_from_minor: integer(0, MAX_AMOUNT),
+      members: array(1, 256, validateMember),
+      minimum_minor: integer(0, MAX_AMOUNT),
+      max_g: integer(1, 10 ** 9),
       name: text(1, 120),
-      per_km_minor: int(0, MAX_AMOUNT),
-      per_stop_minor: int(0, MAX_AMOUNT),
-      skus: list(1, 128, sku),
+      per_km_minor: integer(0, MAX_AMOUNT),
+      per_stop_minor: integer(0, MAX_AMOUNT),
+      skus: array(1, 128, validateSku),
       tag: text(1, 100),
-      tax_bp: int(0, 10000),
-      until_ms: int(0, MAX_MS),
-      within_m: int(1, 21000000),
+      tax_bp: integer(0, 10000),
+      until_ms: integer(0, MAX_MS),
+      within_m: integer(1, 21000000),
     },
-    whole: (said) => "currency" in said || !MONEY.some((name) => name in said),
+    crossCheck: (fields) => "currency" in fields || !MONEY_FIELDS.some((name) => name in fields),
   },
   wanted: {
-    required: { title: text(1, 500), updated_at_ms: int(0, MAX_MS) },
+    required: { title: text(1, 500), updated_at_ms: integer(0, MAX_MS) },
     optional: {
-      budget_minor: int(0, MAX_AMOUNT),
-      currency,
-      kind: oneOf("help", "offer"),
-      purpose: lines(0, 8000),
-      quantity_milli: int(1, MAX_AMOUNT),
-      text: lines(0, 8000),
+      budget_minor: integer(0, MAX_AMOUNT),
+      currency: validateCurrency,
+      kind: keyword("help", "offer"),
+      purpose: multilineText(0, 8000),
+      quantity_milli: integer(1, MAX_AMOUNT),
+      text: multilineText(0, 8000),
       unit: matching(/^[A-Z0-9]{2,3}$/),
-      until_ms: int(0, MAX_MS),
+      until_ms: integer(0, MAX_MS),
       where: text(1, 200),
     },
-    whole: (said) => "budget_minor" in said === "currency" in said,
+    crossCheck: (fields) => "budget_minor" in fields === "currency" in fields,
   },
 };
 
-/** Return the key of a listing. */
-export function listingKey(sku) {
-  return bytesOf(sku);
+/** Return the record key of a listing. */
+export function makeListingKey(sku) {
+  return encodeUtf8(sku);
 }
 
-/** Return the key of the stock of an article at the main place. */
-export function stockKey(sku) {
-  return join(bytesOf(sku), Uint8Array.of(0));
+/** Return the record key of a listing's stock at the default location. */
+export function makeStockKey(sku) {
+  return concatBytes(encodeUtf8(sku), Uint8Array.of(0));
 }
 
-export const PROFILE_KEY = bytesOf("self");
+export const PROFILE_KEY = encodeUtf8("self");
 
 function isSku(bytes) {
   try {
@@ -187,33 +190,33 @@ function isLocation(bytes) {
   }
 }
 
-function needKey(collection, key) {
-  need(/^[a-z][a-z0-9-]{0,31}$/.test(collection), "record_key", "no name of a collection");
-  need(key.length >= 1 && key.length <= 96, "record_key");
-  if (collection === "listing") need(isSku(key), "record_key");
-  if (collection === "profile") need(hex(key) === hex(PROFILE_KEY), "record_key");
+function checkRecordKey(collection, key) {
+  ensure(/^[a-z][a-z0-9-]{0,31}$/.test(collection), "record_key", "invalid collection name");
+  ensure(key.length >= 1 && key.length <= 96, "record_key");
+  if (collection === "listing") ensure(isSku(key), "record_key");
+  if (collection === "profile") ensure(toHex(key) === toHex(PROFILE_KEY), "record_key");
   if (collection === "stock") {
     const end = key.indexOf(0);
-    need(end >= 0 && isSku(key.subarray(0, end)) && isLocation(key.subarray(end + 1)), "record_key");
+    ensure(end >= 0 && isSku(key.subarray(0, end)) && isLocation(key.subarray(end + 1)), "record_key");
   }
 }
 
-/** Return what a record says: the fields that are known here, as a plain object; a map where the collection is not. */
-export function readRecord(collection, key, data) {
-  needKey(collection, key);
+/** Decode and validate a record. Returns its known fields as an object, or a Map if the collection is unknown. */
+export function decodeRecord(collection, key, data) {
+  checkRecordKey(collection, key);
   const value = decode(data, MAX_VALUE_BYTES);
-  need(value instanceof Map, "record_value", "no map");
-  if (!Object.hasOwn(COLLECTIONS, collection)) return value;
-  const { required, optional, whole = () => true } = COLLECTIONS[collection];
-  const said = {};
+  ensure(value instanceof Map, "record_value", "expected a map");
+  if (!Object.hasOwn(RECORD_SCHEMAS, collection)) return value;
+  const { required, optional, crossCheck = () => true } = RECORD_SCHEMAS[collection];
+  const fields = {};
   try {
-    for (const name of Object.keys(required)) need(value.has(name), "record_value", `${name} is missing`);
-    for (const [name, type] of Object.entries({ ...required, ...optional })) {
-      if (value.has(name)) said[name] = type(value.get(name));
+    for (const name of Object.keys(required)) ensure(value.has(name), "record_value", `${name} is missing`);
+    for (const [name, validate] of Object.entries({ ...required, ...optional })) {
+      if (value.has(name)) fields[name] = validate(value.get(name));
     }
   } catch (error) {
-    throw error instanceof Refused ? new Refused("record_value", error.message) : error;
+    throw error instanceof ProtocolError ? new ProtocolError("record_value", error.message) : error;
   }
-  need(whole(said), "record_value", "fields that belong together");
-  return said;
+  ensure(crossCheck(fields), "record_value", "inconsistent fields");
+  return fields;
 }

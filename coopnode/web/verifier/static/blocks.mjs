@@ -1,0 +1,203 @@
+// The light client's view of the co-op's chain: genesis, blocks and finality certificates. Spec section 10.
+//
+// Actions in blocks are not executed; a quorum of tellers (the validators) has already checked them.
+
+import { bytesEqual, compareBytes, concatBytes, encodeUtf8, ensure, toHex } from "./bytes.mjs";
+import { decode, encode } from "./encoding.mjs";
+import {
+  MAX_STATEMENT_BYTES,
+  MEMBER_ID_BYTES,
+  checkVersion,
+  decodeIdentityStatement,
+  resolveIdentity,
+} from "./identity.mjs";
+import { buildSigningInput, parseSignedObject, verifySignature } from "./keys.mjs";
+import { summarizeRecords } from "./trie.mjs";
+import { MAX_EPOCH, MAX_INT, MAX_MS, array, binary, integer, mapOf, oneOf, text, tupleOf } from "./validation.mjs";
+
+export const MAX_MESSAGE_BYTES = 2097152;
+export const SIGNED_BYTES = binary(65, 64 + MAX_STATEMENT_BYTES);
+
+const DAY_MS = 86400000;
+// notice, window, quorum, threshold, timelock (10.7)
+const DEFAULT_POLL_RULES = {
+  admission: [3 * DAY_MS, 7 * DAY_MS, 2500, 6667, 0],
+  appeal: [3 * DAY_MS, 11 * DAY_MS, 2500, 5000, 0],
+  charter: [14 * DAY_MS, 7 * DAY_MS, 5000, 7500, 14 * DAY_MS],
+  election: [14 * DAY_MS, 7 * DAY_MS, 2500, 5000, 0],
+  expulsion: [21 * DAY_MS, 7 * DAY_MS, 5000, 7500, 30 * DAY_MS],
+  number: [7 * DAY_MS, 7 * DAY_MS, 3333, 5000, 7 * DAY_MS],
+  ordinary: [3 * DAY_MS, 7 * DAY_MS, 2500, 5000, 0],
+  recall: [7 * DAY_MS, 7 * DAY_MS, 5000, 5000, 0],
+  spending: [3 * DAY_MS, 7 * DAY_MS, 3333, 5000, 3 * DAY_MS],
+  suspension: [2 * DAY_MS, 5 * DAY_MS, 5000, 6667, 0],
+};
+const POLL_RULE_ROW = tupleOf(
+  integer(0, 90 * DAY_MS),
+  integer(1000, 90 * DAY_MS),
+  integer(0, 10000),
+  integer(5000, 10000),
+  integer(0, 366 * DAY_MS),
+);
+
+function validatePollRules(value) {
+  ensure(value instanceof Map, "wrong_shape", "expected a map");
+  return new Map(
+    Array.from(value, ([name, rule]) => [oneOf(...Object.keys(DEFAULT_POLL_RULES))(name), POLL_RULE_ROW(rule)]),
+  );
+}
+
+function validatePolicy(value) {
+  ensure(value instanceof Map && value.size <= 64, "wrong_shape");
+  const validateParameter = (parameter) =>
+    (typeof parameter === "string" ? text(0, 500) : integer(-MAX_MS, MAX_MS))(parameter);
+  return new Map(Array.from(value, ([name, parameter]) => [text(1, 64)(name), validateParameter(parameter)]));
+}
+
+const GENESIS_FIELDS = mapOf({
+  v: integer(1, 1),
+  kind: oneOf("genesis"),
+  name: text(1, 120),
+  founders: array(1, 100, binary(MEMBER_ID_BYTES)),
+  time_ms: integer(0, MAX_MS),
+  nonce: binary(16),
+  charter: validatePollRules,
+  policy: validatePolicy,
+});
+const GENESIS_BUNDLE_ROW = tupleOf(
+  binary(1, MAX_STATEMENT_BYTES),
+  array(1, 100, binary(64)),
+  array(1, 400, SIGNED_BYTES),
+);
+
+/** Verify a genesis bundle against the co-op ID. Returns its fields and the founders' identities (10.1). */
+export async function verifyGenesis(data, coopId) {
+  const [body, signatures, statements] = GENESIS_BUNDLE_ROW(decode(data, MAX_MESSAGE_BYTES));
+  ensure(
+    bytesEqual(parseSignedObject(concatBytes(new Uint8Array(64), body), MAX_STATEMENT_BYTES).id, coopId),
+    "wrong_coop",
+  );
+  const value = decode(body, MAX_STATEMENT_BYTES);
+  if (value instanceof Map) checkVersion(value.get("v"));
+  const genesis = GENESIS_FIELDS(value);
+  const isOrdered = genesis.founders.every(
+    (item, index) => index === 0 || compareBytes(genesis.founders[index - 1], item) < 0,
+  );
+  ensure(isOrdered, "not_canonical", "founders out of order");
+
+  const identities = await Promise.all(statements.map(decodeIdentityStatement));
+  const linkedIds = new Set(identities.filter((item) => item.seq === 0).map((item) => toHex(item.id)));
+  for (let previousSize = -1; previousSize < linkedIds.size;) {
+    previousSize = linkedIds.size;
+    for (const item of identities)
+      if (item.prev !== null && linkedIds.has(toHex(item.prev))) linkedIds.add(toHex(item.id));
+  }
+  ensure(
+    identities.every((item) => linkedIds.has(toHex(item.id))),
+    "not_successor",
+    "identity statement without a predecessor",
+  );
+
+  ensure(signatures.length === genesis.founders.length, "bad_signature", "expected one signature per founder");
+  const founderStatements = genesis.founders.map((founder) => {
+    const first = identities.find(
+      (item) => item.seq === 0 && bytesEqual(item.id.subarray(0, MEMBER_ID_BYTES), founder),
+    );
+    ensure(first !== undefined, "unknown_author", "a founder without an identity");
+    resolveIdentity(identities, founder);
+    return first;
+  });
+  const signingInput = buildSigningInput("genesis", coopId, body);
+  await Promise.all(
+    founderStatements.map((first, index) => verifySignature(first.key, signatures[index], signingInput)),
+  );
+  return { ...genesis, founderStatements, identities };
+}
+
+/** Return the [key, value] entries of the co-op state before the first block (10.6). */
+export function buildGenesisEntries(genesis) {
+  const { founders, founderStatements, time_ms: timeMs } = genesis;
+  const members = founders.map((founder, index) => {
+    const { key, epoch, id } = founderStatements[index];
+    return [concatBytes(encodeUtf8("member/"), founder), ["active", key, epoch, id, null, 0, timeMs, 0, 0, 0]];
+  });
+  const parameters = Array.from(genesis.policy, ([name, value]) => [encodeUtf8(`policy/${name}`), [value, 0, timeMs]]);
+  const pollRules = Object.entries(DEFAULT_POLL_RULES).map(([name, defaultRule]) => [
+    encodeUtf8(`charter/${name}`),
+    genesis.charter.get(name) ?? defaultRule,
+  ]);
+  const tellers = [encodeUtf8("tellers"), [0, getInitialTellers(genesis), [], 0]];
+  return [...members, tellers, ...parameters, ...pollRules]
+    .map(([key, value]) => [key, encode(value)])
+    .sort(([left], [right]) => compareBytes(left, right));
+}
+
+export function computeStateHash(rows) {
+  return summarizeRecords(rows).hash;
+}
+
+function getInitialTellers({ founders, policy: policy }) {
+  return founders.slice(0, countTellerSeats(founders.length, policy.get("teller_seats")));
+}
+
+/** Return the number of tellers for this many active members (10.2). `configuredSeats` may be undefined. */
+export function countTellerSeats(activeMembers, configuredSeats) {
+  const seats = typeof configuredSeats === "number" ? configuredSeats : 7;
+  return activeMembers <= 6
+    ? activeMembers
+    : ([13, 10, 7, 4].find((number) => number <= activeMembers && number <= seats) ?? 4);
+}
+
+/** Return how many tellers must sign (10.9). */
+export function getQuorumSize(tellerCount) {
+  const maxFaulty = Math.floor((tellerCount - 1) / 3);
+  return tellerCount <= 3 ? tellerCount : Math.floor((tellerCount + maxFaulty) / 2) + 1;
+}
+
+const validateSlot = integer(1, MAX_EPOCH);
+const STATEMENT_SCHEMAS = {
+  page: {
+    teller_epoch: integer(0, MAX_EPOCH),
+    slot: validateSlot,
+    parent: binary(32),
+    time_ms: integer(0, MAX_MS),
+    acts: array(0, 64, (action) => (ensure(action instanceof Map, "wrong_shape"), action)),
+    state: binary(32),
+  },
+  final: { teller_epoch: integer(0, MAX_EPOCH), slot: validateSlot, page: binary(32) },
+  reconvene: { parent: binary(32), updated_at_ms: integer(0, MAX_MS) },
+};
+const HEADER_FIELDS = {
+  v: integer(0, 255),
+  kind: text(1, 32),
+  member: binary(MEMBER_ID_BYTES),
+  epoch: integer(0, MAX_EPOCH),
+  revision: integer(0, MAX_INT),
+};
+
+/** Decode a statement of a kind used in state proofs (5.1), without verifying its signature. */
+export function decodeStatement(data, kind = null) {
+  const { signature, body, id } = parseSignedObject(data, MAX_STATEMENT_BYTES);
+  const value = decode(body, MAX_STATEMENT_BYTES);
+  ensure(value instanceof Map, "wrong_shape", "expected a map");
+  for (const [name, validate] of Object.entries(HEADER_FIELDS)) {
+    ensure(value.has(name), "wrong_shape", `${name} is missing`);
+    validate(value.get(name));
+  }
+  ensure(Object.hasOwn(STATEMENT_SCHEMAS, value.get("kind")), "unknown_kind");
+  ensure(kind === null || value.get("kind") === kind, "unknown_kind", `expected ${kind}`);
+  ensure(value.get("v") === 1, "wrong_version");
+  return { ...mapOf({ ...HEADER_FIELDS, ...STATEMENT_SCHEMAS[value.get("kind")] })(value), id, body, signature };
+}
+
+const CERTIFICATE_ROW = tupleOf(array(1, 64, SIGNED_BYTES), array(1, 13, SIGNED_BYTES), array(0, 10000, SIGNED_BYTES));
+
+/** Decode a finality certificate: blocks, their finalize votes and any reconvene calls (10.3). */
+export function decodeCertificate(data) {
+  const [blocks, finals, calls] = CERTIFICATE_ROW(decode(data, MAX_MESSAGE_BYTES));
+  return {
+    blocks: blocks.map((encoded) => decodeStatement(encoded, "page")),
+    finals: finals.map((encoded) => decodeStatement(encoded, "final")),
+    calls: calls.map((encoded) => decodeStatement(encoded, "reconvene")),
+  };
+}
