@@ -40,7 +40,7 @@ def run_script(script: str, backend: str, *arguments: str, stdin: str = "") -> A
     return json.loads(process.stdout)
 
 
-found = test_state_proofs.create_chain
+create_chain = test_state_proofs.create_chain
 """Fixture that builds stored chains and their state proofs."""
 
 
@@ -116,29 +116,30 @@ def test_verifier_agrees_on_testimonials(backend: str) -> None:
     assert guest["checks"][0]["text"].startswith(f"A guest of member {ANNA.member_id.hex()[:12]} signed this on")
 
 
-def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, found: Any) -> None:
+def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_chain: Any) -> None:
     """The verifier does not execute actions, so it needs more state entries than a node does."""
-    chain = found(5)
+    chain = create_chain(5)
     vectors: list[dict[str, Any]] = []
 
     def add_vector() -> None:
-        expected = {"slot": chain.check().slot, "time_ms": chain.roster.time_ms}
+        expected = {"slot": chain.check().slot, "time_ms": chain.state.time_ms}
         inputs = {"data": chain.extract().hex(), "coop": chain.coop_id.hex()}
         vectors.append({"name": str(len(vectors)), "op": "extract", "in": inputs, "expect": "ok", "out": expected})
 
-    chain.write()
+    chain.commit_block()
     add_vector()
     for remaining in (chain.members[:4], chain.members[:3]):
-        before = chain.roster
+        before = chain.state
         calls = [
-            chain.says(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms) for caller in remaining
+            chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
+            for caller in remaining
         ]
-        chain.wait(30)
-        chain.roster = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.known)
-        block, chain.roster = chain.page(), before
-        chain.adopt(chain.run(block, signers=remaining, calls=calls))
+        chain.advance_clock(30)
+        chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)
+        block, chain.state = chain.make_block(), before
+        chain.apply_certificate(chain.make_certificate(block, signers=remaining, calls=calls))
         add_vector()
-        chain.write()
+        chain.commit_block()
         add_vector()
     chain.admit(make_member(9))
     add_vector()

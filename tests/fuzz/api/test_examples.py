@@ -41,7 +41,7 @@ async def test_example_lists_cheapest_first(node: RunningNode, example: Path) ->
     assert "Saw" not in output
     code, output = await run_example(example, "a" * 501, node.url)
     assert code != 0
-    assert "(maximum 500)" in output
+    assert "must be at most 500 characters" in output
 
 
 async def run_example(example: Path, *arguments: str) -> tuple[int, str]:
