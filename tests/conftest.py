@@ -15,8 +15,6 @@ from typing import Any
 
 import pytest
 
-from coopnode.node import registry  # noqa: F401 (until operations and message handlers are registered explicitly)
-
 E2E_DIR = Path(__file__).resolve().parent / "e2e"
 SHARED_DIR = Path(__file__).resolve().parents[2] / "shared"
 """Optional directory next to the repository with published vectors and real exports."""

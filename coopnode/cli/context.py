@@ -21,7 +21,6 @@ from coopnode.cli import output
 from coopnode.cli.rpc_client import RpcClient, connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
-from coopnode.common.rpc import ResultT, RpcRequest
 
 PASSPHRASE_ENV_VAR = "COOPNODE_PASSPHRASE"  # noqa: S105 - (a variable name, not a secret)
 PASSPHRASE_FILE_ENV_VAR = "COOPNODE_PASSPHRASE_FILE"  # noqa: S105 - (a variable name, not a secret)
@@ -48,21 +47,6 @@ class CliContext:
             yield client
         finally:
             client.close()
-
-    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run one operation and return its result."""
-        with self.open_client() as client:
-            return client.execute(request)
-
-    def execute_and_broadcast(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation that sends something to other members, and warn if the node is not running."""
-        with self.open_client() as client:
-            result = client.execute(request)
-            if not client.is_running and len(client.call("coop.show")["members"]) > 1:
-                output.print_note(
-                    "The node is not running. Other members will receive this after the next `coopnode run`."
-                )
-        return result
 
     def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
         """Call one operation and return its result."""

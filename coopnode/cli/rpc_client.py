@@ -12,11 +12,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Protocol
 
-import msgspec
-
 from coopnode.common.data_dir import DataDirectory, RuntimeInfo, read_runtime_info
 from coopnode.common.errors import NodeError
-from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name, get_result_type
 from coopnode.common.schemas import Json
 
 LOCK_TIMEOUT_S = 3.0
@@ -50,9 +47,6 @@ class RpcClient(Protocol):
 
     def call(self, name: str, /, **arguments: Any) -> Json:
         """Call an operation and return its result. Raises NodeError or StoreError."""
-
-    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation and return its result. Raises NodeError or StorageError."""
 
     def close(self) -> None:
         """Release the connection or the data directory."""
@@ -127,19 +121,6 @@ class SocketRpcClient:
                 problem=str(response.get("problem", "error")),
             )
         return response
-
-    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation over the socket."""
-        timeout_s = None if request.is_long_running else _RESPONSE_TIMEOUT_S
-        status, data = self._post(get_operation_name(type(request)), msgspec.msgpack.encode(request), timeout_s)
-        try:
-            if status != 200:
-                failure = msgspec.msgpack.decode(data, type=dict[str, str])
-                raise NodeError(failure["error"], problem=failure["problem"])
-            result: ResultT = msgspec.msgpack.decode(data, type=get_result_type(type(request)))
-        except msgspec.DecodeError as error:
-            raise NodeError("The node sent an invalid response. See its log for details.") from error
-        return result
 
     def close(self) -> None:
         """Do nothing; each call uses its own connection."""

@@ -15,10 +15,8 @@ from coopnode.cli import output
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
-from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
-from coopnode.core.rpc import require_operation
 from coopnode.governance.members import keys
 from coopnode.inventory import feeds
 from coopnode.node import registry, upgrade
@@ -39,6 +37,7 @@ class LocalRpcClient:
     is_running = False
 
     def __init__(self, data_dir: DataDirectory, passphrase: str | None) -> None:
+        registry.register_message_handlers()
         upgrade_notice = upgrade.backup_before_upgrade(data_dir, passphrase, Environment())
         self._context, self._lock = open_context(data_dir, Environment(), passphrase)
         if upgrade_notice:
@@ -68,26 +67,12 @@ class LocalRpcClient:
             return self._context.write(keys.recover_keys, self._context, member_names=coop_name, **arguments)
         if name in _ONLINE_OPERATIONS | set(feeds.RUNNING_NODE_OPERATIONS):
             raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
-        operation = require_operation(name)
+        operation = registry.require_operation(name)
         if operation.is_read_only:
             return self._context.database.read(operation.run, self._context, **arguments)[0]
         result, post_commit = self._context.write(operation.run, self._context, **arguments)
         # Update the high-water mark with every stored head, or the next start would assume a restored backup.
         self._context.mark_announced(post_commit)
-        return result
-
-    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an operation in a single transaction. Raises NodeError if it needs a running node."""
-        operation = registry.OPERATIONS.get(type(request))
-        if operation is None:
-            raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
-        result: ResultT
-        if operation.is_read_only:
-            result, _ = self._context.database.read(operation.run, self._context, request)
-        else:
-            result, post_commit = self._context.write(operation.run, self._context, request)
-            # Update the high-water mark with every stored head, or the next start would assume a restored backup.
-            self._context.mark_announced(post_commit)
         return result
 
     def close(self) -> None:

@@ -1,6 +1,6 @@
-"""Registry and argument validation for RPC operations.
+"""The RPC mechanism: binds operation names to handlers and validates their arguments.
 
-Each operation runs in one transaction and returns a JSON result and a `PostCommit` for the running node to act on.
+Each operation runs in one transaction. Features list theirs in `OPERATIONS`, and `node.registry` collects them.
 """
 
 from __future__ import annotations
@@ -9,95 +9,41 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from functools import cache, wraps
+from functools import cache
 from inspect import Parameter, signature
-from typing import Any, TypeVar, get_type_hints
+from typing import Any, get_type_hints
 
 import msgspec
 
-from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError, ParseError
+from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError
 from coopnode.common.money import parse_price
-from coopnode.common.rpc import RpcRequest
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.storage import Transaction
 
-LegacyOperation = Callable[..., tuple[Json, PostCommit]]
+OperationHandler = Callable[..., tuple[Json, PostCommit]]
 _MAX_INTEGER = 2**53
 """No operation needs larger integers, and the database cannot store much larger ones."""
 _ERROR_PATH = re.compile(r" - at `\$\.?(.*)`$")
 
-RequestT = TypeVar("RequestT", bound=RpcRequest[Any])
-
 
 @dataclass(frozen=True, slots=True)
 class RpcOperation:
-    """Binds a request type to its handler. Create it with `query` or `mutation`."""
+    """A named operation. Its handler takes keyword arguments and returns a JSON object."""
 
-    handler: Callable[[Transaction, NodeContext, Any], Any]
-    is_read_only: bool
+    name: str
+    handler: OperationHandler
+    is_read_only: bool = False
 
-    @property
-    def request_type(self) -> type[RpcRequest[Any]]:
-        """The type of the handler's `request` parameter."""
-        request_type: type[RpcRequest[Any]] = get_type_hints(self.handler)["request"]
-        return request_type
-
-    def run(self, tx: Transaction, context: NodeContext, request: RpcRequest[Any]) -> tuple[Any, PostCommit]:
-        """Run the handler in `tx` and return its result with the work to do after the commit.
-
-        Raises InvalidInputError if the request holds a value that the database cannot store.
-        """
-        _validate_storable(request)
-        result = self.handler(tx, context, request)
-        return (result, PostCommit()) if self.is_read_only else result
+    def run(self, tx: Transaction, context: NodeContext, /, **arguments: Any) -> tuple[Json, PostCommit]:
+        """Run the handler in `tx`. Raises InvalidInputError if `arguments` do not match its signature."""
+        _validate_arguments(self.handler, arguments)
+        return self.handler(tx, context, **arguments)
 
 
-def query(handler: Callable[[Transaction, NodeContext, RequestT], object]) -> RpcOperation:
-    """Declare a read-only operation. The handler returns the request's result type."""
-    return RpcOperation(handler, is_read_only=True)
-
-
-def mutation(handler: Callable[[Transaction, NodeContext, RequestT], tuple[object, PostCommit]]) -> RpcOperation:
-    """Declare an operation that writes. The handler returns the request's result type and a `PostCommit`."""
-    return RpcOperation(handler, is_read_only=False)
-
-
-@dataclass(frozen=True, slots=True)
-class RegisteredOperation:
-    """An operation's handler and whether it is read-only."""
-
-    run: LegacyOperation
-    is_read_only: bool
-
-
-OPERATIONS: dict[str, RegisteredOperation] = {}
-
-
-def operation(name: str, *, reads: bool = False) -> Callable[[LegacyOperation], LegacyOperation]:
-    """Register a function as the operation `name`. With `reads`, it is read-only."""
-
-    def register(function: LegacyOperation) -> LegacyOperation:
-        OPERATIONS[name] = RegisteredOperation(_with_validation(function), reads)
-        return function
-
-    return register
-
-
-def _with_validation(function: LegacyOperation) -> LegacyOperation:
-    """Wrap an operation so that its untrusted arguments are validated against its signature."""
-
-    @wraps(function)
-    def run(*args: Any, **arguments: Any) -> tuple[Json, PostCommit]:
-        _validate_arguments(function, arguments)
-        return function(*args, **arguments)
-
-    return run
-
-
-def _validate_arguments(function: LegacyOperation, arguments: Mapping[str, Any]) -> None:
+def _validate_arguments(function: OperationHandler, arguments: Mapping[str, Any]) -> None:
     """Raise InvalidInputError for unknown or mistyped arguments."""
     _validate_storable(arguments)
     schema, extra_type = _build_argument_schema(function)
@@ -120,9 +66,7 @@ def _validate_storable(arguments: object) -> None:
     stack: list[Any] = [arguments]
     while stack:
         value = stack.pop()
-        if isinstance(value, msgspec.Struct):
-            stack += msgspec.structs.astuple(value)
-        elif isinstance(value, dict):
+        if isinstance(value, dict):
             stack += value.keys()
             stack += value.values()
         elif isinstance(value, list | tuple):
@@ -137,7 +81,7 @@ def _validate_storable(arguments: object) -> None:
 
 
 @cache
-def _build_argument_schema(function: LegacyOperation) -> tuple[type[msgspec.Struct], Any]:
+def _build_argument_schema(function: OperationHandler) -> tuple[type[msgspec.Struct], Any]:
     """Return a struct of the operation's keyword arguments, and the type of its `**kwargs` or None."""
     hints, fields, extra_type = get_type_hints(function), [], None
     for parameter in signature(function).parameters.values():
@@ -149,14 +93,6 @@ def _build_argument_schema(function: LegacyOperation) -> tuple[type[msgspec.Stru
                 (parameter.name, hints[parameter.name], msgspec.UNSET if not is_required else msgspec.NODEFAULT)
             )
     return msgspec.defstruct("Arguments", fields, kw_only=True), extra_type
-
-
-def require_operation(name: str) -> RegisteredOperation:
-    """Return the operation called `name`. Raises NodeError if there is none."""
-    registered = OPERATIONS.get(name)
-    if registered is None:
-        raise NodeError(f"Unknown operation '{name}'.", status=404, problem="not_found")
-    return registered
 
 
 def parse_date_ms(text: str) -> int:

@@ -18,7 +18,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import notifications, service
 from coopnode.goal_rooms.guest_links import TOKEN_BYTES
 from coopnode.goal_rooms.notifications import FINISHED_STATES
@@ -51,7 +51,6 @@ class RoomDueDate:
     """How many days in advance the assignee is reminded."""
 
 
-@operation("room.calendar", reads=True)
 def export_room_calendar(
     tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
@@ -63,7 +62,6 @@ def export_room_calendar(
     }, PostCommit()
 
 
-@operation("room.dates")
 def get_calendar_url(tx: Transaction, context: NodeContext, *, renew: bool = False) -> tuple[Json, PostCommit]:
     """Return the member's secret calendar URL. With *renew*, replace it and revoke the old one."""
     token = "" if renew else _load_token(tx, context)
@@ -176,4 +174,7 @@ def _format_date(time_ms: int) -> str | None:
         return None
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("room.calendar", export_room_calendar, is_read_only=True),
+    RpcOperation("room.dates", get_calendar_url),
+)

@@ -19,7 +19,7 @@ from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import service, views
 from coopnode.goal_rooms.parsing import get_item_label
 from coopnode.goal_rooms.service import MEMBER_SEAT
@@ -39,7 +39,6 @@ _BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u20
 _CONTROL_CATEGORIES = frozenset({"Cc", "Cs", "Zl", "Zp"})
 
 
-@operation("room.export", reads=True)
 def export_room(
     tx: Transaction, context: NodeContext, *, room: str, form: str = "markdown", seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
@@ -471,4 +470,4 @@ def _format_field_name(name: str) -> str:
     return escape_inline(name.removeprefix(ROW_PREFIX).removesuffix("_ms").replace("_", " "))
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (RpcOperation("room.export", export_room, is_read_only=True),)

@@ -15,7 +15,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import guest_links, notifications, service
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.messaging import messages
@@ -26,7 +26,6 @@ MAX_LISTED_GUESTS = 200
 """Guests of the most recently changed rooms are listed first."""
 
 
-@operation("room.guests", reads=True)
 def list_guests(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the guests this node hosts, including in rooms that its member is not in."""
     return {
@@ -64,7 +63,6 @@ def _serialize_guests(tx: Transaction, context: NodeContext, summaries: Iterable
     return rows
 
 
-@operation("room.link")
 def reissue_guest_link(tx: Transaction, context: NodeContext, *, room: str, guest: str) -> tuple[Json, PostCommit]:
     """Issue a new link for a guest, revoke the old one and notify the guest by email."""
     room_query = " ".join(room.split()).casefold()
@@ -125,4 +123,7 @@ def _resolve_guest(rows: list[Json], guest: str) -> Json:
     return matches[0]
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("room.guests", list_guests, is_read_only=True),
+    RpcOperation("room.link", reissue_guest_link),
+)

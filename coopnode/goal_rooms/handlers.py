@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from coopnode.goal_rooms import admission, key_rotation, notifications, orders, reminders, service
 from coopnode.goal_rooms.admission import RoomMembership
 from coopnode.goal_rooms.service import LoadedRoom
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol import validation
 from coopnode.protocol.errors import ProtocolError, RejectionReason
@@ -297,6 +297,8 @@ def _run_maintenance(mailbox: MessageBox) -> None:
 
 
 service.NEW_ENTRIES_HOOKS.append(handle_new_entries)
-MESSAGE_HANDLERS[ROOM_ENTRY_KIND] = MessageHandler(
-    _validate_message, _handle_thread, _run_maintenance, lambda _: True, admission.admit_message
-)
+HANDLERS = {
+    ROOM_ENTRY_KIND: MessageHandler(
+        _validate_message, _handle_thread, _run_maintenance, lambda _: True, admission.admit_message
+    )
+}

@@ -11,7 +11,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import (
     actions,
     guest_links,
@@ -35,7 +35,6 @@ ID_SUFFIX_LENGTH = 6
 """Number of member ID digits appended to a duplicate participant name."""
 
 
-@operation("room.list", reads=True)
 def list_rooms(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return this member's rooms, most recently changed first."""
     summaries = tx.goal_rooms.list_summaries()
@@ -49,13 +48,11 @@ def list_rooms(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]
     }, PostCommit()
 
 
-@operation("room.show", reads=True)
 def show_room(tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT) -> tuple[Json, PostCommit]:
     """Return a room as one participant sees it."""
     return build_room_response(tx, context, service.resolve_room(tx, context, room, seat), seat), PostCommit()
 
 
-@operation("room.seen")
 def mark_room_seen(
     tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
@@ -64,7 +61,6 @@ def mark_room_seen(
     return {"new": tx.notifications.mark_seen(loaded.room_id, notifications.get_notification_scope(seat))}, PostCommit()
 
 
-@operation("room.open")
 def open_room(
     tx: Transaction,
     context: NodeContext,
@@ -93,7 +89,6 @@ def open_room(
     return build_room_response(tx, context, loaded, seat), mailbox.post_commit
 
 
-@operation("room.do")
 def perform_room_action(
     tx: Transaction, context: NodeContext, *, room: str, act: str, said: ActionInput, seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
@@ -107,7 +102,6 @@ def perform_room_action(
     return {**build_room_response(tx, context, loaded, seat), "key": key}, mailbox.post_commit
 
 
-@operation("room.invite")
 def invite_participant(
     tx: Transaction,
     context: NodeContext,
@@ -158,7 +152,6 @@ def invite_participant(
     return {**build_room_response(tx, context, loaded, seat), "link": token, "seat": guest_seat}, mailbox.post_commit
 
 
-@operation("room.forget")
 def delete_room(tx: Transaction, context: NodeContext, *, room: str) -> tuple[Json, PostCommit]:
     """Delete this node's copy of a closed or left room. Other nodes keep theirs."""
     loaded = service.resolve_room(tx, context, room)
@@ -267,4 +260,12 @@ def build_room_response(tx: Transaction, context: NodeContext, loaded: LoadedRoo
     }
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("room.list", list_rooms, is_read_only=True),
+    RpcOperation("room.show", show_room, is_read_only=True),
+    RpcOperation("room.seen", mark_room_seen),
+    RpcOperation("room.open", open_room),
+    RpcOperation("room.do", perform_room_action),
+    RpcOperation("room.invite", invite_participant),
+    RpcOperation("room.forget", delete_room),
+)

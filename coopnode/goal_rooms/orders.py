@@ -16,7 +16,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import notifications, parsing, service, views
 from coopnode.goal_rooms.actions import RoomActor, room_action
 from coopnode.goal_rooms.parsing import ActionInput, get_text, require_text
@@ -77,7 +77,6 @@ def attach_orders(actor: RoomActor, form: ActionInput) -> list[dict[str, Any]]:
     return changes
 
 
-@operation("room.order")
 def attach_order_to_room(
     tx: Transaction, context: NodeContext, *, room: str, order: str, task: str = "", seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
@@ -95,7 +94,6 @@ def attach_order_to_room(
     ), mailbox.post_commit
 
 
-@operation("room.needs", reads=True)
 def get_room_shopping_list(
     tx: Transaction, context: NodeContext, *, room: str, seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
@@ -260,4 +258,7 @@ def _get_value_by_author(item: RoomItem, name: str, author: bytes) -> Any:
     return values[-1] if values else None
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("room.order", attach_order_to_room),
+    RpcOperation("room.needs", get_room_shopping_list, is_read_only=True),
+)

@@ -17,10 +17,10 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import operations, service
 from coopnode.goal_rooms.parsing import ActionInput, get_list
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
@@ -53,7 +53,6 @@ NOTIFICATION_SCOPE, NOTIFICATION_KIND = "wanted", "answered"
 # Responder
 
 
-@operation("wanted.answer")
 def respond_to_rfq(
     tx: Transaction,
     context: NodeContext,
@@ -130,7 +129,6 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
 # Requester
 
 
-@operation("wanted.answers", reads=True)
 def list_rfq_responses(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the responses that this member has received and sent, newest first."""
     catalog, responses, own_id = CatalogReader(tx, context), tx.rfq_responses.list_all(), context.member_id
@@ -178,7 +176,6 @@ def _serialize_response(
     }
 
 
-@operation("wanted.meet")
 def open_room_from_responses(
     tx: Transaction, context: NodeContext, *, answers: Sequence[str], title: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -273,7 +270,6 @@ def _build_initial_goal(rfq: PublishedRfq) -> ActionInput | None:
     return terms | ({"budget": format_minor(minor, currency)} if currency else {})
 
 
-@operation("wanted.ask")
 def send_private_rfq(
     tx: Transaction,
     context: NodeContext,
@@ -422,9 +418,16 @@ def _repost_response(mailbox: MessageBox, room_id: bytes, _: Sequence[bytes]) ->
 
 
 service.NEW_ENTRIES_HOOKS.append(_repost_response)
-MESSAGE_HANDLERS[RFQ_RESPONSE_KIND] = MessageHandler(
-    _validate_message, _handle_thread, _run_maintenance, lambda _: True, _admit_message
+HANDLERS = {
+    RFQ_RESPONSE_KIND: MessageHandler(
+        _validate_message, _handle_thread, _run_maintenance, lambda _: True, _admit_message
+    )
+}
+
+
+OPERATIONS = (
+    RpcOperation("wanted.answer", respond_to_rfq),
+    RpcOperation("wanted.answers", list_rfq_responses, is_read_only=True),
+    RpcOperation("wanted.meet", open_room_from_responses),
+    RpcOperation("wanted.ask", send_private_rfq),
 )
-
-
-OPERATIONS: tuple[RpcOperation, ...] = ()

@@ -16,7 +16,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import parsing, service, testimonials
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.p2p.messaging.mailbox import MessageBox, require_can_send
@@ -41,7 +41,6 @@ _LIST_COMMAND = "coopnode testimonial list"
 # Buyer
 
 
-@operation("room.vouch")
 def write_testimonial(
     tx: Transaction,
     context: NodeContext,
@@ -223,7 +222,6 @@ class _ReceivedTestimonial:
     title: str
 
 
-@operation("reference.list", reads=True)
 def list_testimonials(tx: Transaction, context: NodeContext, *, member: str = "") -> tuple[Json, PostCommit]:
     """Return this member's testimonials, published or not, or the published ones of *member*."""
     catalog = CatalogReader(tx, context)
@@ -239,7 +237,6 @@ def list_testimonials(tx: Transaction, context: NodeContext, *, member: str = ""
     }, PostCommit()
 
 
-@operation("reference.publish")
 def publish_testimonial(
     tx: Transaction, context: NodeContext, *, key: str = "", room: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -284,7 +281,6 @@ def publish_testimonial(
     return {"reference": view, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("reference.hide")
 def hide_testimonial(tx: Transaction, context: NodeContext, *, key: str) -> tuple[Json, PostCommit]:
     """Unpublish a testimonial. It remains in its room."""
     query = key.strip().lower().encode()
@@ -361,4 +357,9 @@ def _add_received(
         by_key[signed.key] = _ReceivedTestimonial(signed, room, title)
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("room.vouch", write_testimonial),
+    RpcOperation("reference.list", list_testimonials, is_read_only=True),
+    RpcOperation("reference.publish", publish_testimonial),
+    RpcOperation("reference.hide", hide_testimonial),
+)

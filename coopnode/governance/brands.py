@@ -18,7 +18,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation, parse_date_ms
+from coopnode.core.rpc import RpcOperation, parse_date_ms
 from coopnode.governance import office_records, offices
 from coopnode.governance.guide_markup import get_image_name
 from coopnode.protocol.catalog import office_records as catalog_office_records
@@ -110,13 +110,11 @@ def serialize_brands(tx: Transaction, context: NodeContext, catalog: CatalogRead
 # RPC operations
 
 
-@operation("brand.list", reads=True)
 def list_brands(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """List the co-op's brands and their licenses."""
     return {"brands": serialize_brands(tx, context, CatalogReader(tx, context))}, PostCommit()
 
 
-@operation("brand.set")
 def set_brand(
     tx: Transaction,
     context: NodeContext,
@@ -146,7 +144,6 @@ def set_brand(
     )
 
 
-@operation("brand.remove")
 def remove_brand(tx: Transaction, context: NodeContext, *, brand: str) -> tuple[Json, PostCommit]:
     """Remove a brand. Its logo disappears from all listings."""
     _require_steward(tx, context)
@@ -156,7 +153,6 @@ def remove_brand(tx: Transaction, context: NodeContext, *, brand: str) -> tuple[
     )
 
 
-@operation("brand.allow")
 def grant_brand_license(
     tx: Transaction,
     context: NodeContext,
@@ -185,7 +181,6 @@ def grant_brand_license(
     )
 
 
-@operation("brand.forbid")
 def revoke_brand_license(tx: Transaction, context: NodeContext, *, brand: str, member: str) -> tuple[Json, PostCommit]:
     """Revoke a member's brand license."""
     _require_steward(tx, context)
@@ -242,4 +237,10 @@ def _serialize_identity(coop_brand: CoopBrand) -> Json:
     return {"key": coop_brand.key, "name": coop_brand.name, "mark": coop_brand.logo_url, "mark_version": version}
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("brand.list", list_brands, is_read_only=True),
+    RpcOperation("brand.set", set_brand),
+    RpcOperation("brand.remove", remove_brand),
+    RpcOperation("brand.allow", grant_brand_license),
+    RpcOperation("brand.forbid", revoke_brand_license),
+)

@@ -18,7 +18,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.governance import guide_markup, office_records, offices
 from coopnode.protocol.catalog.office_records import EDITOR, GUIDE, HANDBOOK, OfficeRecord
 from coopnode.storage import Transaction
@@ -108,14 +108,12 @@ def is_editor(tx: Transaction, context: NodeContext) -> bool:
 # RPC operations
 
 
-@operation("guide.list", reads=True)
 def list_guides(tx: Transaction, context: NodeContext, *, language: str = ENGLISH) -> tuple[Json, PostCommit]:
     """List the guides and whether this member can edit them."""
     summaries = list_guide_summaries(tx, context, CatalogReader(tx, context), language, include_private=True)
     return {"guides": summaries, "is_editor": is_editor(tx, context)}, PostCommit()
 
 
-@operation("guide.show", reads=True)
 def show_guide(
     tx: Transaction, context: NodeContext, *, name: str, language: str = ENGLISH, number: int = 0
 ) -> tuple[Json, PostCommit]:
@@ -125,7 +123,6 @@ def show_guide(
     ), PostCommit()
 
 
-@operation("guide.write")
 def write_guide(
     tx: Transaction,
     context: NodeContext,
@@ -173,7 +170,6 @@ def write_guide(
     }, post_commit
 
 
-@operation("guide.remove")
 def remove_guide(tx: Transaction, context: NodeContext, *, name: str, language: str = "") -> tuple[Json, PostCommit]:
     """Remove a guide in one or all languages. Recreating it restores its version history."""
     _require_editor(tx, context)
@@ -217,4 +213,9 @@ def _serialize_version(version: OfficeRecord, number: int, catalog: CatalogReade
     }
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("guide.list", list_guides, is_read_only=True),
+    RpcOperation("guide.show", show_guide, is_read_only=True),
+    RpcOperation("guide.write", write_guide),
+    RpcOperation("guide.remove", remove_guide),
+)

@@ -8,7 +8,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.governance import ballot_status, calendar, labels, minutes, parsing, proposal_builder, service
 from coopnode.governance.service import ProposalDraft
 from coopnode.governance.views import GovernanceView
@@ -17,7 +17,6 @@ from coopnode.protocol.governance.statements import SignedStatement
 from coopnode.storage import Transaction
 
 
-@operation("vote.propose")
 def create_proposal(
     tx: Transaction,
     context: NodeContext,
@@ -56,7 +55,6 @@ def create_proposal(
     return serialize_proposal(tx, context, proposal), post_commit
 
 
-@operation("vote.second")
 def second_proposal(tx: Transaction, context: NodeContext, *, proposal: str) -> tuple[Json, PostCommit]:
     """Second a proposal so that it goes to a vote."""
     statement = find_proposal(tx, context, proposal)
@@ -69,7 +67,6 @@ def second_proposal(tx: Transaction, context: NodeContext, *, proposal: str) -> 
     return serialize_proposal(tx, context, statement), post_commit
 
 
-@operation("vote.cast")
 def cast_ballot(
     tx: Transaction, context: NodeContext, *, proposal: str, choice: Any, why: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -91,7 +88,6 @@ def cast_ballot(
     return serialize_proposal(tx, context, statement) | ballot_info, post_commit
 
 
-@operation("vote.comment")
 def comment_on_proposal(tx: Transaction, context: NodeContext, *, proposal: str, text: str) -> tuple[Json, PostCommit]:
     """Comment on a proposal."""
     statement = find_proposal(tx, context, proposal)
@@ -99,7 +95,6 @@ def comment_on_proposal(tx: Transaction, context: NodeContext, *, proposal: str,
     return serialize_proposal(tx, context, statement), post_commit
 
 
-@operation("vote.conclude")
 def conclude_proposal(tx: Transaction, context: NodeContext, *, proposal: str, text: str) -> tuple[Json, PostCommit]:
     """Publish the proposer's statement on the outcome of a vote."""
     statement = find_proposal(tx, context, proposal)
@@ -107,20 +102,17 @@ def conclude_proposal(tx: Transaction, context: NodeContext, *, proposal: str, t
     return serialize_proposal(tx, context, statement), post_commit
 
 
-@operation("vote.show", reads=True)
 def show_proposal(tx: Transaction, context: NodeContext, *, proposal: str) -> tuple[Json, PostCommit]:
     """Return a proposal with its ballots, comments, finalized tally and this member's ballot receipt."""
     return serialize_proposal(tx, context, find_proposal(tx, context, proposal)), PostCommit()
 
 
-@operation("vote.list", reads=True)
 def list_proposals(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """List all proposals and those awaiting this member's ballot."""
     governance = GovernanceView(tx, context)
     return {"proposals": governance.list_polls(), "waiting_for_you": governance.list_awaiting_ballot()}, PostCommit()
 
 
-@operation("vote.calendar", reads=True)
 def export_vote_calendar(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return all voting dates as iCalendar, with reminders for polls in which this member has not voted."""
     governance = GovernanceView(tx, context)
@@ -177,4 +169,13 @@ def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedSta
     return matches[0]
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("vote.propose", create_proposal),
+    RpcOperation("vote.second", second_proposal),
+    RpcOperation("vote.cast", cast_ballot),
+    RpcOperation("vote.comment", comment_on_proposal),
+    RpcOperation("vote.conclude", conclude_proposal),
+    RpcOperation("vote.show", show_proposal, is_read_only=True),
+    RpcOperation("vote.list", list_proposals, is_read_only=True),
+    RpcOperation("vote.calendar", export_vote_calendar, is_read_only=True),
+)

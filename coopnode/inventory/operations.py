@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
@@ -19,7 +19,6 @@ from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction
 
 
-@operation("stock.set")
 def set_stock(
     tx: Transaction, context: NodeContext, *, sku: str, quantity_milli: int | None = None, available: bool | None = None
 ) -> tuple[Json, PostCommit]:
@@ -44,7 +43,6 @@ def set_stock(
     }, post_commit
 
 
-@operation("stock.add")
 def add_listing(
     tx: Transaction, context: NodeContext, *, sku: str, listing: Json, quantity_milli: int | None = None
 ) -> tuple[Json, PostCommit]:
@@ -57,7 +55,6 @@ def add_listing(
     return {"sku": sku, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("stock.remove")
 def remove_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Json, PostCommit]:
     """Remove a listing and its stock from the catalog."""
     key = _parse_listing_key(sku)
@@ -70,7 +67,6 @@ def remove_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[
     return {"sku": sku, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("stock.show", reads=True)
 def show_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Json, PostCommit]:
     """Return one of the member's listings with its stock, including unpublished changes."""
     key = _parse_listing_key(sku)
@@ -83,7 +79,6 @@ def show_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Js
     }, PostCommit()
 
 
-@operation("stock.list", reads=True)
 def list_listings(
     tx: Transaction, context: NodeContext, *, limit: int = 1_000, offset: int = 0, text: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -127,7 +122,6 @@ def list_listings(
     }, PostCommit()
 
 
-@operation("profile.set")
 def set_profile(tx: Transaction, context: NodeContext, *, profile: Json) -> tuple[Json, PostCommit]:
     """Set the member's profile: name, address, location, languages and opening hours."""
     if "opening_hours" in profile:
@@ -169,4 +163,11 @@ def _summarize_listing(tx: Transaction, context: NodeContext, key: bytes, value:
     }
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("stock.set", set_stock),
+    RpcOperation("stock.add", add_listing),
+    RpcOperation("stock.remove", remove_listing),
+    RpcOperation("stock.show", show_listing, is_read_only=True),
+    RpcOperation("stock.list", list_listings, is_read_only=True),
+    RpcOperation("profile.set", set_profile),
+)

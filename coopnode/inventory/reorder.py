@@ -11,7 +11,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
@@ -23,7 +23,6 @@ from coopnode.storage.tables.reorder_rules import ReorderRuleRow
 MAX_REORDER_QUANTITY = 1_000_000
 
 
-@operation("reorder.set")
 def set_reorder_rule(
     tx: Transaction, context: NodeContext, *, sku: str, point_milli: int, lot: int = 1, line: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -45,7 +44,6 @@ def set_reorder_rule(
     return _serialize_rule(tx, context, rule, listing), PostCommit()
 
 
-@operation("reorder.remove")
 def remove_reorder_rule(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Json, PostCommit]:
     """Remove a product's reorder point."""
     if not tx.reorder_rules.delete(sku):
@@ -53,7 +51,6 @@ def remove_reorder_rule(tx: Transaction, context: NodeContext, *, sku: str) -> t
     return {"sku": sku}, PostCommit()
 
 
-@operation("reorder.list", reads=True)
 def list_reorder_rules(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return all reorder rules and a shopping list of the products that are low on stock."""
     rules = [
@@ -91,4 +88,8 @@ def _find_listing(tx: Transaction, context: NodeContext, sku: str) -> Json | Non
     return None if value is None else records.decode_record(LISTING, key, value)
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("reorder.set", set_reorder_rule),
+    RpcOperation("reorder.remove", remove_reorder_rule),
+    RpcOperation("reorder.list", list_reorder_rules, is_read_only=True),
+)

@@ -8,11 +8,10 @@ from __future__ import annotations
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.storage import Transaction, snapshot
 
 
-@operation("backup.copy", reads=True)
 def snapshot_database(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Write a snapshot of the database and return the member and co-op it belongs to."""
     snapshot.create_snapshot(tx, context.data_dir.database_copy)
@@ -24,4 +23,4 @@ def snapshot_database(tx: Transaction, context: NodeContext) -> tuple[Json, Post
     }, PostCommit()
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (RpcOperation("backup.copy", snapshot_database, is_read_only=True),)

@@ -1,19 +1,17 @@
-"""The list of features: every RPC operation that a node serves."""
+"""The list of features: every RPC operation and message handler of a node."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
 
-from coopnode.common.rpc import RpcRequest
+from coopnode.common.errors import NotFoundError
 from coopnode.core.rpc import RpcOperation
 from coopnode.goal_rooms import calendar as room_calendar
 from coopnode.goal_rooms import export as room_export
 from coopnode.goal_rooms import guests as room_guests
-from coopnode.goal_rooms import handlers as room_handlers  # noqa: F401
+from coopnode.goal_rooms import handlers as room_handlers
 from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import orders as room_orders
-from coopnode.goal_rooms import renewals as room_renewals  # noqa: F401
 from coopnode.goal_rooms import rfq_responses, testimonial_operations
 from coopnode.governance import brands, guides
 from coopnode.governance import operations as governance_operations
@@ -26,14 +24,15 @@ from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import round_trip
 from coopnode.node import backup_operations
+from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import (
-    commissions,  # noqa: F401
+    commissions,
     pick_lists,
 )
-from coopnode.sales.orders import handlers as order_handlers  # noqa: F401
+from coopnode.sales.orders import handlers as order_handlers
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.sales.shipping import pickup_operations
@@ -43,8 +42,8 @@ from coopnode.shopping import operations as shopping_operations
 from coopnode.shopping import rfq_operations
 from coopnode.treasury import operations as treasury_operations
 
-OPERATIONS: Mapping[type[RpcRequest[Any]], RpcOperation] = {
-    operation.request_type: operation
+OPERATIONS: Mapping[str, RpcOperation] = {
+    operation.name: operation
     for operation in (
         *room_calendar.OPERATIONS,
         *room_export.OPERATIONS,
@@ -82,4 +81,19 @@ OPERATIONS: Mapping[type[RpcRequest[Any]], RpcOperation] = {
         *treasury_operations.OPERATIONS,
     )
 }
-"""The operations that run in a single transaction, by request type."""
+"""The operations that run in a single transaction, by name."""
+
+
+def require_operation(name: str) -> RpcOperation:
+    """Return the operation called `name`. Raises NotFoundError if there is none."""
+    operation = OPERATIONS.get(name)
+    if operation is None:
+        raise NotFoundError(f"Unknown operation '{name}'.")
+    return operation
+
+
+def register_message_handlers() -> None:
+    """Register the features' handlers for direct messages. Call it before a message is sent or received."""
+    for feature in (order_handlers, commissions, licenses, room_handlers, rfq_responses):
+        for kind, handler in feature.HANDLERS.items():
+            MESSAGE_HANDLERS.setdefault(kind, handler)

@@ -21,7 +21,6 @@ import aiohttp
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.replica_config import ReplicaScope
-from coopnode.common.rpc import ResultT, RpcRequest
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
@@ -77,6 +76,7 @@ class NodeRuntime:
     """A member's running node. `url` is set between `start` and `stop`."""
 
     def __init__(self, context: NodeContext, indexer: SearchIndexer | None = None) -> None:
+        registry.register_message_handlers()
         self.context = context
         self.indexer = indexer or SearchIndexer(context.data_dir.index, context.database)
         self.recent_changes = ChangeFeed(f"{context.env.now_ms():x}")
@@ -202,16 +202,6 @@ class NodeRuntime:
         return await run(
             self._readers, lambda: call_context.run(lambda: self.context.database.read(function, *args, **kwargs))
         )
-
-    async def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        """Run an RPC operation in one transaction, followed by its post-commit work."""
-        operation = registry.OPERATIONS[type(request)]
-        result: ResultT
-        if operation.is_read_only:
-            result, _ = await self.read(operation.run, self.context, request)
-        else:
-            result = await self.run_action(lambda tx: operation.run(tx, self.context, request))
-        return result
 
     async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
         """Run an action in a write transaction, then its post-commit work."""

@@ -8,7 +8,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.shopping import models
 from coopnode.shopping.match_models import LinePreference
 from coopnode.shopping.models import ShoppingList
@@ -19,7 +19,6 @@ from coopnode.storage.tables.shopping import ShoppingListRow
 MAX_LISTS, MAX_NAME_CHARS = 200, 100
 
 
-@operation("list.keep")
 def save_shopping_list(
     tx: Transaction, context: NodeContext, *, name: str, text: str = "", link: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -37,7 +36,6 @@ def save_shopping_list(
     return {"name": name, "lines": len(lines)}, PostCommit()
 
 
-@operation("list.remove")
 def remove_shopping_list(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Delete a list."""
     if not tx.shopping.delete_list(name):
@@ -45,7 +43,6 @@ def remove_shopping_list(tx: Transaction, context: NodeContext, *, name: str) ->
     return {"name": name}, PostCommit()
 
 
-@operation("list.show", reads=True)
 def show_shopping_lists(tx: Transaction, context: NodeContext, *, name: str | None = None) -> tuple[Json, PostCommit]:
     """Return all lists, or the named list with its lines."""
     if name is None:
@@ -66,7 +63,6 @@ def show_shopping_lists(tx: Transaction, context: NodeContext, *, name: str | No
     }, PostCommit()
 
 
-@operation("list.choose")
 def set_product_preference(
     tx: Transaction, context: NodeContext, *, line: str, only: list[int] | None = None, never: list[int] | None = None
 ) -> tuple[Json, PostCommit]:
@@ -101,4 +97,9 @@ def _list_not_found(name: str) -> NotFoundError:
     return NotFoundError(f"List '{name}' does not exist. Run `coopnode shopping-list show` to see your lists.")
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("list.keep", save_shopping_list),
+    RpcOperation("list.remove", remove_shopping_list),
+    RpcOperation("list.show", show_shopping_lists, is_read_only=True),
+    RpcOperation("list.choose", set_product_preference),
+)

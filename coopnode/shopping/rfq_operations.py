@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation, parse_money
+from coopnode.core.rpc import RpcOperation, parse_money
 from coopnode.protocol.catalog.records import RFQ
 from coopnode.shopping import labels
 from coopnode.shopping import rfqs as shopping_rfqs
@@ -20,7 +20,6 @@ DAY_MS = 86_400_000
 MAX_RFQ_DAYS = 366
 
 
-@operation("wanted.add")
 def add_rfq(
     tx: Transaction,
     context: NodeContext,
@@ -61,7 +60,6 @@ def add_rfq(
     return {"key": key.decode(), "title": title, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("wanted.remove")
 def remove_rfq(tx: Transaction, context: NodeContext, *, what: str) -> tuple[Json, PostCommit]:
     """Withdraw a request by its key or title."""
     key = next(
@@ -78,7 +76,6 @@ def remove_rfq(tx: Transaction, context: NodeContext, *, what: str) -> tuple[Jso
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("wanted.list", reads=True)
 def list_rfqs(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return all members' requests, newest first."""
     rfqs = shopping_rfqs.list_rfqs(tx, context, CatalogReader(tx, context))
@@ -88,4 +85,8 @@ def list_rfqs(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     }, PostCommit()
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("wanted.add", add_rfq),
+    RpcOperation("wanted.remove", remove_rfq),
+    RpcOperation("wanted.list", list_rfqs, is_read_only=True),
+)

@@ -14,7 +14,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation, parse_date_ms, parse_member_id
+from coopnode.core.rpc import RpcOperation, parse_date_ms, parse_member_id
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
@@ -35,7 +35,6 @@ from coopnode.treasury.totals import AccountingPeriod
 _PERIOD = re.compile(r"(\d{4})(?:-(\d{2}))?", re.ASCII)
 
 
-@operation("treasury.show", reads=True)
 def show_treasury(tx: Transaction, context: NodeContext, *, period: str = "") -> tuple[Json, PostCommit]:
     """Return the treasury report for a year (2026) or month (2026-12). Defaults to this year."""
     months = parse_period(period, context.env.now_ms())
@@ -44,9 +43,8 @@ def show_treasury(tx: Transaction, context: NodeContext, *, period: str = "") ->
     }, PostCommit()
 
 
-@operation("treasury.book")
 def record_journal_entry(
-    tx: Transaction, context: NodeContext, *, what: str, amount: str, **typed: str
+    tx: Transaction, context: NodeContext, /, *, what: str, amount: str, **typed: str
 ) -> tuple[Json, PostCommit]:
     """Record a journal entry from user input. Treasurer only. Raises InvalidInputError.
 
@@ -62,7 +60,6 @@ def record_journal_entry(
     return {"key": key, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("treasury.bill", reads=True)
 def show_statement(
     tx: Transaction, context: NodeContext, *, period: str = "", member: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -77,7 +74,6 @@ def show_statement(
     return report | {"is_treasurer": is_treasurer(tx, context)}, PostCommit()
 
 
-@operation("treasury.bills", reads=True)
 def export_statements(tx: Transaction, context: NodeContext, *, period: str = "") -> tuple[Json, PostCommit]:
     """Return all members' statements as CSV."""
     return {
@@ -85,7 +81,6 @@ def export_statements(tx: Transaction, context: NodeContext, *, period: str = ""
     }, PostCommit()
 
 
-@operation("treasury.settle")
 def mark_statement_paid(
     tx: Transaction, context: NodeContext, *, member: str, period: str = "", currency: str = "", seen: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -121,7 +116,6 @@ def mark_statement_paid(
     return {"settled": text, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("treasury.cost")
 def report_node_cost(
     tx: Transaction, context: NodeContext, *, amount: str, currency: str = "", text: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -133,7 +127,6 @@ def report_node_cost(
     )
 
 
-@operation("treasury.export", reads=True)
 def export_treasury_journal(
     tx: Transaction, context: NodeContext, *, form: str = JournalFormat.HLEDGER, period: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -252,4 +245,12 @@ def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> b
     return matches[0].poll_id
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("treasury.show", show_treasury, is_read_only=True),
+    RpcOperation("treasury.book", record_journal_entry),
+    RpcOperation("treasury.bill", show_statement, is_read_only=True),
+    RpcOperation("treasury.bills", export_statements, is_read_only=True),
+    RpcOperation("treasury.settle", mark_statement_paid),
+    RpcOperation("treasury.cost", report_node_cost),
+    RpcOperation("treasury.export", export_treasury_journal, is_read_only=True),
+)

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any
 
 import msgpack
-import msgspec
 from aiohttp import web
 
 from coopnode.catalog import barcode_lookup
@@ -22,17 +21,15 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.rpc import require_operation
 from coopnode.governance import audit
 from coopnode.governance.members import founding
 from coopnode.inventory import feeds
 from coopnode.inventory.feeds.run_log import FeedTrigger
-from coopnode.node import registry
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.notifications import scheduler
+from coopnode.node.registry import require_operation
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.join import join_coop
 from coopnode.p2p.sync import progress
@@ -77,8 +74,6 @@ class ControlServer:
         self._metrics = metrics or MetricsCollector(node, RequestMetrics(), ReadinessChecker(node))
         self._shopping = shopping or ShoppingService(node, self._cache)
         self._manual_sync: OnDemandSync | None = None
-        self._node_handlers: dict[type[RpcRequest[Any]], Callable[[Any], Awaitable[object]]] = {}
-        """Operations that need the network, the search index or more than one transaction."""
         self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {
             "search": self._search,
             "list.match": self._match_shopping_list,
@@ -133,12 +128,7 @@ class ControlServer:
                 self._path.parent.rmdir()
 
     async def _handle(self, request: web.Request) -> web.Response:
-        request_types = {get_operation_name(kind): kind for kind in (*registry.OPERATIONS, *self._node_handlers)}
         try:
-            if request_type := request_types.get(request.match_info["name"]):
-                handler = self._node_handlers.get(request_type, self._node.execute)
-                typed = await handler(msgspec.msgpack.decode(await request.read(), type=request_type))
-                return web.Response(body=msgspec.msgpack.encode(typed), content_type="application/msgpack")
             arguments = msgpack.unpackb(await request.read(), raw=False, strict_map_key=True) or {}
             result = await self._dispatch(request.match_info["name"], arguments)
         except (NodeError, StorageError) as error:

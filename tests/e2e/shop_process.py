@@ -213,9 +213,9 @@ def create_coop(shops: list[ShopProcess]) -> None:
     first.rpc("coop.found", name="Test co-op", charter="fast")
     invitation = first.rpc("coop.invite", uses=len(others))["invitation"]
     with ThreadPoolExecutor(max(1, len(others))) as pool:
-        list(pool.map(lambda shop: shop.op("coop.join", invitation=invitation), others))
+        list(pool.map(lambda shop: shop.rpc("coop.join", invitation=invitation), others))
     for shop in shops:
-        wait_until(lambda shop=shop: shop.op("status")["publishing"] == "ready", f"{shop.home.name} to be ready")  # type: ignore[misc]
+        wait_until(lambda shop=shop: shop.rpc("status")["publishing"] == "ready", f"{shop.home.name} to be ready")  # type: ignore[misc]
 
 
 def wait_for_sync(shops: list[ShopProcess]) -> None:

@@ -95,8 +95,9 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     for side, poll in zip((shops[:4], shops[4:]), halves, strict=True):
         for shop in side:
             wait_until(
-                lambda shop=shop, poll=poll: get_proposal_state(shop, poll) == "proposed", "the proposal on its side"
-            )  # type: ignore[misc]
+                lambda shop=shop, poll=poll: get_proposal_state(shop, poll) == "proposed",  # type: ignore[misc]
+                "the proposal on its side",
+            )
     assert {shop.rpc("coop.show")["page"] for shop in shops} == {before}
     network.heal()
     for poll in halves:

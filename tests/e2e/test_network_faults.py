@@ -66,9 +66,9 @@ def test_ten_nodes_converge_after_partition_on_lossy_links(
     for shop in shops:
         assert count_votes(shop, proposal) == [5, 5]
         wait_until(
-            lambda shop=shop: (count_search_results(shop, "first"), count_search_results(shop, "second")) == (10, 2),
+            lambda shop=shop: (count_search_results(shop, "first"), count_search_results(shop, "second")) == (10, 2),  # type: ignore[misc]
             "all listings",
-        )  # type: ignore[misc]
+        )
     assert network.stalls > 0
     assert_no_misbehavior(shops)
 
@@ -89,8 +89,9 @@ def assert_full_participation(shops: list[ShopProcess], hidden: list[ShopProcess
     for shop in shops:
         assert count_votes(shop, proposal) == [len(hidden), len(shops) - len(hidden)]
         wait_until(
-            lambda shop=shop: count_search_results(shop, "bicycle") == len(shops), "all listings to be searchable"
-        )  # type: ignore[misc]
+            lambda shop=shop: count_search_results(shop, "bicycle") == len(shops),  # type: ignore[misc]
+            "all listings to be searchable",
+        )
     assert_no_misbehavior(shops)
 
 

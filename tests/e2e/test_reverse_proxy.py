@@ -200,8 +200,9 @@ def test_gossip_passes_through_proxy(reverse_proxy: ReverseProxy) -> None:
         shop.rpc("stock.add", sku="A1", listing={"title": f"Bread of {shop.home.name}"}, quantity_milli=1_000)
     for shop in reverse_proxy.shops:
         wait_until(
-            lambda shop=shop: shop.op("search", text="bread", limit=5)["total"] == 2, "both nodes to have both listings"
-        )  # type: ignore[misc]
+            lambda shop=shop: shop.rpc("search", text="bread", limit=5)["total"] == 2,  # type: ignore[misc]
+            "both nodes to have both listings",
+        )
     (peer,) = bert.rpc("peers")["peers"]
     assert str(reverse_proxy.port) in str(peer)
     assert len(anna.rpc("peers")["peers"]) == 1

@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.governance.alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.p2p.address_policy import AddressKind, classify_url
@@ -20,7 +20,6 @@ from coopnode.storage import Transaction
 MAX_INVITATION_DAYS = 366
 
 
-@operation("coop.found")
 def create_coop(
     tx: Transaction, context: NodeContext, *, name: str, charter: str = "worker"
 ) -> tuple[Json, PostCommit]:
@@ -38,7 +37,6 @@ def create_coop(
     }, post_commit
 
 
-@operation("coop.invite")
 def create_invitation(
     tx: Transaction, context: NodeContext, *, uses: int = 1, days: int = 14, endpoints: list[str] | None = None
 ) -> tuple[Json, PostCommit]:
@@ -61,7 +59,6 @@ def create_invitation(
     }, post_commit
 
 
-@operation("coop.show", reads=True)
 def show_coop(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the co-op's identity, policy and members."""
     membership = context.require_membership()
@@ -75,7 +72,6 @@ def show_coop(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     }, PostCommit()
 
 
-@operation("status", reads=True)
 def show_status(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the node's status."""
     membership = context.membership
@@ -125,7 +121,6 @@ def _membership_notes(context: NodeContext) -> list[str]:
     return [*([dormant_note] if is_dormant else []), *([] if term_note is None else [term_note])]
 
 
-@operation("publish.override")
 def override_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Publish even though too few members have responded."""
     context.require_membership()
@@ -134,7 +129,6 @@ def override_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, Po
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("takeover")
 def take_over_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Make this node the member's active publisher."""
     context.require_membership()
@@ -162,4 +156,11 @@ def get_own_endpoints(context: NodeContext) -> list[str]:
     return [f"http://{context.config.host}:{context.config.port}"]
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("coop.found", create_coop),
+    RpcOperation("coop.invite", create_invitation),
+    RpcOperation("coop.show", show_coop, is_read_only=True),
+    RpcOperation("status", show_status, is_read_only=True),
+    RpcOperation("publish.override", override_publishing),
+    RpcOperation("takeover", take_over_publishing),
+)

@@ -11,7 +11,7 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.governance import labels as governance_labels
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
@@ -19,7 +19,6 @@ from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.storage import Transaction
 
 
-@operation("key.rotate")
 def rotate_keys(
     tx: Transaction, context: NodeContext, *, recovery: str | None = None, passphrase: str | None = None
 ) -> tuple[Json, PostCommit]:
@@ -49,7 +48,6 @@ def rotate_keys(
     }, post_commit
 
 
-@operation("key.protect")
 def set_key_passphrase(
     tx: Transaction, context: NodeContext, *, passphrase: str | None = None, new: str | None = None
 ) -> tuple[Json, PostCommit]:
@@ -59,7 +57,6 @@ def set_key_passphrase(
     return {"sealed": new is not None}, PostCommit()
 
 
-@operation("key.paper", reads=True)
 def verify_recovery_key(tx: Transaction, context: NodeContext, *, recovery: str) -> tuple[Json, PostCommit]:
     """Verify a recovery key and return the member it belongs to. Raises NodeError if it is not current."""
     if not keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(recovery)):
@@ -108,7 +105,6 @@ def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.M
     return replace(context.keys, identity_log=replicated_log)
 
 
-@operation("key.show", reads=True)
 def show_key(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return whether the co-op accepts this node's key, and the claim text if a vote is needed.
 
@@ -217,4 +213,9 @@ def _statement_chain(identity: MemberIdentity, last_id: bytes) -> list[IdentityS
     return path
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("key.rotate", rotate_keys),
+    RpcOperation("key.protect", set_key_passphrase),
+    RpcOperation("key.paper", verify_recovery_key, is_read_only=True),
+    RpcOperation("key.show", show_key, is_read_only=True),
+)

@@ -8,7 +8,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.governance import audit, minutes, parameter_history, proposal_builder
 from coopnode.governance import service as governance_service
 from coopnode.governance.labels import PhraseRenderer
@@ -21,7 +21,6 @@ from coopnode.storage import Transaction
 MAX_BLOCKS = 1_000
 
 
-@operation("coop.policy", reads=True)
 def show_policy(tx: Transaction, context: NodeContext, *, name: str | None = None) -> tuple[Json, PostCommit]:
     """Return the policy parameters and decision rules, or one parameter with its history."""
     governance = GovernanceView(tx, context)
@@ -38,19 +37,16 @@ def show_policy(tx: Transaction, context: NodeContext, *, name: str | None = Non
     }, PostCommit()
 
 
-@operation("coop.roster", reads=True)
 def show_roster(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the members and their status."""
     return {"members": GovernanceView(tx, context).list_roster()}, PostCommit()
 
 
-@operation("coop.tellers", reads=True)
 def show_tellers(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the tellers and officeholders."""
     return GovernanceView(tx, context).get_tellers(), PostCommit()
 
 
-@operation("coop.applications", reads=True)
 def list_applications(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the pending membership applications and their unmet criteria."""
     state = context.require_membership().roster
@@ -82,7 +78,6 @@ def list_applications(tx: Transaction, context: NodeContext) -> tuple[Json, Post
 # Minutes
 
 
-@operation("minutes.read", reads=True)
 def read_minutes(
     tx: Transaction,
     context: NodeContext,
@@ -109,7 +104,6 @@ def read_minutes(
     }, PostCommit()
 
 
-@operation("minutes.verify", reads=True)
 def verify_minutes(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Verify the whole chain."""
     return audit.audit_chain(tx, context).to_json(), PostCommit()
@@ -118,7 +112,6 @@ def verify_minutes(tx: Transaction, context: NodeContext) -> tuple[Json, PostCom
 # Member statements
 
 
-@operation("coop.vouch")
 def attest_member(
     tx: Transaction, context: NodeContext, *, member: str, criterion: str, until_ms: int, why: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -142,7 +135,6 @@ def attest_member(
     }, post_commit
 
 
-@operation("coop.leave")
 def leave_coop(tx: Transaction, context: NodeContext, *, why: str = "") -> tuple[Json, PostCommit]:
     """Leave the co-op."""
     name = context.require_membership().roster.name
@@ -151,7 +143,6 @@ def leave_coop(tx: Transaction, context: NodeContext, *, why: str = "") -> tuple
     return {"coop": name}, post_commit
 
 
-@operation("coop.wake")
 def reactivate_membership(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Reactivate this dormant member."""
     post_commit = governance_service.reactivate_membership(tx, context)
@@ -159,7 +150,6 @@ def reactivate_membership(tx: Transaction, context: NodeContext) -> tuple[Json, 
     return {}, post_commit
 
 
-@operation("coop.reconvene")
 def call_reconvene(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Call on the members to continue without the current tellers."""
     post_commit = governance_service.call_to_reconvene(tx, context)
@@ -174,4 +164,15 @@ def call_reconvene(tx: Transaction, context: NodeContext) -> tuple[Json, PostCom
     }, post_commit
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("coop.policy", show_policy, is_read_only=True),
+    RpcOperation("coop.roster", show_roster, is_read_only=True),
+    RpcOperation("coop.tellers", show_tellers, is_read_only=True),
+    RpcOperation("coop.applications", list_applications, is_read_only=True),
+    RpcOperation("minutes.read", read_minutes, is_read_only=True),
+    RpcOperation("minutes.verify", verify_minutes, is_read_only=True),
+    RpcOperation("coop.vouch", attest_member),
+    RpcOperation("coop.leave", leave_coop),
+    RpcOperation("coop.wake", reactivate_membership),
+    RpcOperation("coop.reconvene", call_reconvene),
+)

@@ -10,7 +10,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from coopnode.inventory.importers.reader import ImportedListing
 
 
-@operation("stock.export", reads=True)
 def export_inventory(
     tx: Transaction, context: NodeContext, *, file: str, form: str = "auto"
 ) -> tuple[Json, PostCommit]:
@@ -94,4 +93,4 @@ def get_seller_info(tx: Transaction, context: NodeContext) -> ExportSeller:
     return ExportSeller(context.config.name, context.member_id.hex(), url, context.env.now_ms())
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (RpcOperation("stock.export", export_inventory, is_read_only=True),)

@@ -10,7 +10,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.inventory.exporters.operations import get_seller_info
 from coopnode.inventory.feeds import credentials, models, webhooks
 from coopnode.inventory.feeds.credentials import FeedSecrets
@@ -23,7 +23,6 @@ MAX_FEEDS = 50
 """Per node."""
 
 
-@operation("feed.add")
 def add_feed(
     tx: Transaction,
     context: NodeContext,
@@ -57,13 +56,11 @@ def add_feed(
     return _serialize_feed(tx, FeedRow(name, config.to_json(), ciphertext)), PostCommit()
 
 
-@operation("feed.list", reads=True)
 def list_feeds(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """List the feeds and their status."""
     return {"feeds": [_serialize_feed(tx, row) for row in tx.feeds.list_all()]}, PostCommit()
 
 
-@operation("feed.log", reads=True)
 def show_feed_log(tx: Transaction, context: NodeContext, *, name: str, limit: int = 20) -> tuple[Json, PostCommit]:
     """Return a feed with its recent runs and sales write-backs, newest first."""
     row = _require_feed(tx, name)
@@ -72,7 +69,6 @@ def show_feed_log(tx: Transaction, context: NodeContext, *, name: str, limit: in
     return {**_serialize_feed(tx, row), "runs": runs, "sales": sales}, PostCommit()
 
 
-@operation("feed.push", reads=True)
 def show_feed_webhook(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Return a feed's webhook URL and signing secret."""
     row = _require_feed(tx, name)
@@ -85,7 +81,6 @@ def show_feed_webhook(tx: Transaction, context: NodeContext, *, name: str) -> tu
     return {"name": name, "address": url, "secret": secret}, PostCommit()
 
 
-@operation("feed.pause")
 def pause_feed(tx: Transaction, context: NodeContext, *, name: str, paused: bool = True) -> tuple[Json, PostCommit]:
     """Pause or resume a feed."""
     row = replace(_require_feed(tx, name), paused=paused, next_run_ms=0)
@@ -93,7 +88,6 @@ def pause_feed(tx: Transaction, context: NodeContext, *, name: str, paused: bool
     return _serialize_feed(tx, row), PostCommit()
 
 
-@operation("feed.remove")
 def remove_feed(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Remove a feed. Its listings remain as if they had been added manually."""
     summary = _serialize_feed(tx, _require_feed(tx, name))
@@ -142,4 +136,11 @@ def _serialize_feed(tx: Transaction, row: FeedRow) -> Json:
     }
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("feed.add", add_feed),
+    RpcOperation("feed.list", list_feeds, is_read_only=True),
+    RpcOperation("feed.log", show_feed_log, is_read_only=True),
+    RpcOperation("feed.push", show_feed_webhook, is_read_only=True),
+    RpcOperation("feed.pause", pause_feed),
+    RpcOperation("feed.remove", remove_feed),
+)

@@ -6,7 +6,7 @@ it is current.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,7 +18,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -33,16 +33,14 @@ MAX_EXAMPLES = 50
 """The number of example listings reported for each kind of change. All are counted."""
 
 
-@operation("import.begin")
 def begin_import(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Start an import, discarding any unfinished one."""
     tx.pending_edits.begin_draft()
     return {}, PostCommit()
 
 
-@operation("import.rows")
 def add_import_rows(
-    tx: Transaction, context: NodeContext, *, rows: list[tuple[str, bytes, bytes | None]]
+    tx: Transaction, context: NodeContext, *, rows: Sequence[tuple[str, bytes, bytes | None]]
 ) -> tuple[Json, PostCommit]:
     """Validate records ([collection, key, encoded value]) and add them to the import."""
     for row, (collection, key, value) in enumerate(rows, 1):
@@ -57,7 +55,6 @@ def add_import_rows(
     return {"rows": len(rows)}, PostCommit()
 
 
-@operation("import.compare", reads=True)
 def compare_import(tx: Transaction, context: NodeContext, *, shown: int = MAX_EXAMPLES) -> tuple[Json, PostCommit]:
     """Return counts and examples of the listings that are new, changed, unchanged or missing in the import."""
     stream = StreamId(context.member_id, STREAM_PUBLIC)
@@ -79,7 +76,6 @@ def compare_import(tx: Transaction, context: NodeContext, *, shown: int = MAX_EX
     return diff.as_json(), PostCommit()
 
 
-@operation("import.finish")
 def finish_import(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Publish the import atomically.
 
@@ -255,4 +251,9 @@ def _has_listing(tx: Transaction, stream: StreamId, stock_key: bytes) -> bool:
     return (value if is_pending else tx.catalogs.get(stream, LISTING, key)) is not None
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("import.begin", begin_import),
+    RpcOperation("import.rows", add_import_rows),
+    RpcOperation("import.compare", compare_import, is_read_only=True),
+    RpcOperation("import.finish", finish_import),
+)

@@ -13,7 +13,7 @@ from pathlib import Path
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.inventory.exporters.operations import InventorySnapshot, get_seller_info
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -25,7 +25,6 @@ EXPORT_FORMATS = {"google": ("google", "google-tsv"), "dfc": ("dfc",), "ubl": ("
 """Import format -> the export formats that it reads."""
 
 
-@operation("import.recognise")
 def recognize_own_export(tx: Transaction, context: NodeContext, *, form: str) -> tuple[Json, PostCommit]:
     """Keep the published records wherever the import equals our own export in the same format."""
     unchanged = find_unchanged_records(tx, context, form)
@@ -89,4 +88,4 @@ def _without_timestamp(collection: str, key: bytes, value: bytes) -> bytes:
     return records.encode_record(STOCK, key, records.decode_record(STOCK, key, value) | {"updated_at_ms": 0})
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (RpcOperation("import.recognise", recognize_own_export),)

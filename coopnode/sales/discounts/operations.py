@@ -17,7 +17,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation, parse_date_ms, parse_member_id
+from coopnode.core.rpc import RpcOperation, parse_date_ms, parse_member_id
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import (
     CRITERION,
@@ -38,10 +38,10 @@ _PASSTHROUGH_FIELDS = ("who", "criterion", "category", "tag", "skus", "from_pack
 _QUANTITY_PATTERN = re.compile(r"[1-9][0-9]{0,8}", re.ASCII)
 
 
-@operation("discount.set")
 def set_discount(
     tx: Transaction,
     context: NodeContext,
+    /,
     *,
     name: str,
     who: str = MEMBERS,
@@ -76,7 +76,6 @@ def set_discount(
     return _save_discount(tx, context, key, value | _parse_conditions(typed))
 
 
-@operation("discount.remove")
 def remove_discount(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Delete a discount."""
     key = _make_key(name)
@@ -85,7 +84,6 @@ def remove_discount(tx: Transaction, context: NodeContext, *, name: str) -> tupl
     return _save_discount(tx, context, key, None)
 
 
-@operation("discount.list", reads=True)
 def list_discounts(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return this member's discounts and those that others offer it."""
     catalog, now_ms = CatalogReader(tx, context), context.env.now_ms()
@@ -192,4 +190,8 @@ def _serialize_discount(rule: DiscountRule, catalog: CatalogReader, now_ms: int)
     }
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("discount.set", set_discount),
+    RpcOperation("discount.remove", remove_discount),
+    RpcOperation("discount.list", list_discounts, is_read_only=True),
+)

@@ -12,7 +12,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
@@ -34,7 +34,6 @@ _CONTACT_FIELDS = ("name", "phone")
 """The contact details that the organizer needs for pickup."""
 
 
-@operation("pool.open")
 def open_group_buy(
     tx: Transaction,
     context: NodeContext,
@@ -105,7 +104,6 @@ def open_group_buy(
     ) | publication_status.get_publication_status(tx, context), mailbox.post_commit
 
 
-@operation("pool.list", reads=True)
 def list_group_buys(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """List all members' group buys: open ones first, by closing time."""
     catalog = CatalogReader(tx, context)
@@ -121,7 +119,6 @@ def list_group_buys(tx: Transaction, context: NodeContext) -> tuple[Json, PostCo
     return {"pools": [_serialize_group_buy(tx, context, entry, catalog) for entry in entries]}, PostCommit()
 
 
-@operation("pool.show", reads=True)
 def show_group_buy(tx: Transaction, context: NodeContext, *, pool: str) -> tuple[Json, PostCommit]:
     """Return a group buy by key or key prefix. The organizer also sees the participants."""
     catalog, entry = CatalogReader(tx, context), find_group_buy(tx, context, pool)
@@ -142,7 +139,6 @@ def show_group_buy(tx: Transaction, context: NodeContext, *, pool: str) -> tuple
     return result, PostCommit()
 
 
-@operation("pool.join")
 def join_group_buy(tx: Transaction, context: NodeContext, *, pool: str, pieces: int) -> tuple[Json, PostCommit]:
     """Commit to a share of another member's group buy, up to its maximum unit price."""
     context.require_member()
@@ -154,7 +150,6 @@ def join_group_buy(tx: Transaction, context: NodeContext, *, pool: str, pieces: 
     return _serialize_group_buy(tx, context, entry, CatalogReader(tx, context)), mailbox.post_commit
 
 
-@operation("pool.leave")
 def leave_group_buy(tx: Transaction, context: NodeContext, *, pool: str) -> tuple[Json, PostCommit]:
     """Withdraw this member's share, if the group buy allows it."""
     mailbox, entry = MessageBox(tx, context), find_group_buy(tx, context, pool, include_inactive=True)
@@ -165,7 +160,6 @@ def leave_group_buy(tx: Transaction, context: NodeContext, *, pool: str) -> tupl
     return _serialize_group_buy(tx, context, entry, CatalogReader(tx, context)), mailbox.post_commit
 
 
-@operation("pool.close")
 def close_group_buy(tx: Transaction, context: NodeContext, *, pool: str, off: bool = False) -> tuple[Json, PostCommit]:
     """Close an own group buy early and order, or with *off*, cancel it before it is bought."""
     mailbox, entry = MessageBox(tx, context), find_group_buy(tx, context, pool)
@@ -279,4 +273,11 @@ def _serialize_group_buy(tx: Transaction, context: NodeContext, entry: GroupBuyE
     }
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("pool.open", open_group_buy),
+    RpcOperation("pool.list", list_group_buys, is_read_only=True),
+    RpcOperation("pool.show", show_group_buy, is_read_only=True),
+    RpcOperation("pool.join", join_group_buy),
+    RpcOperation("pool.leave", leave_group_buy),
+    RpcOperation("pool.close", close_group_buy),
+)

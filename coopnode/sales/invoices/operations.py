@@ -15,7 +15,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.messaging.messages import PARTY_ID_BYTES, get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind
@@ -32,7 +32,6 @@ GUEST_NAME = "Guest"
 """Shown if the buyer's name is missing or was erased."""
 
 
-@operation("papers.show", reads=True)
 def show_invoice_settings(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the invoice settings and the required fields that are missing."""
     settings = service.load_invoice_settings(tx)
@@ -40,7 +39,6 @@ def show_invoice_settings(tx: Transaction, context: NodeContext) -> tuple[Json, 
     return {**asdict(settings), "seller": seller, "lacks": service.list_missing_fields(seller)}, PostCommit()
 
 
-@operation("papers.set")
 def update_invoice_settings(
     tx: Transaction, context: NodeContext, *, said: Mapping[str, Any]
 ) -> tuple[Json, PostCommit]:
@@ -49,7 +47,6 @@ def update_invoice_settings(
     return show_invoice_settings(tx, context)
 
 
-@operation("order.paper", reads=True)
 def export_document(
     tx: Transaction, context: NodeContext, *, order: str, paper: str, number: str = "", side: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -64,7 +61,6 @@ def export_document(
     }, PostCommit()
 
 
-@operation("order.retract")
 def void_invoice(
     tx: Transaction, context: NodeContext, *, order: str, invoice: str = "", text: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -132,4 +128,9 @@ def _with_default_name(party: DocumentParty, mailbox: MessageBox, member_id: byt
     )
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("papers.show", show_invoice_settings, is_read_only=True),
+    RpcOperation("papers.set", update_invoice_settings),
+    RpcOperation("order.paper", export_document, is_read_only=True),
+    RpcOperation("order.retract", void_invoice),
+)

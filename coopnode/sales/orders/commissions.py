@@ -6,7 +6,7 @@ place the order, the seller sends it a message on each change.
 
 from __future__ import annotations
 
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages
@@ -107,4 +107,4 @@ def _handle_thread(mailbox: MessageBox, thread_id: bytes) -> None:
     )
 
 
-MESSAGE_HANDLERS[COMMISSION] = MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: False)
+HANDLERS = {COMMISSION: MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: False)}

@@ -8,7 +8,7 @@ from __future__ import annotations
 import logging
 
 from coopnode.core.publisher import RESTORED_AT_KEY
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.messaging import messages as messages_module
@@ -197,6 +197,8 @@ def should_resend(message: DirectMessage) -> bool:
     )
 
 
-MESSAGE_HANDLERS[events.ORDER_MESSAGE_KIND] = MessageHandler(
-    validate_order_message, handle_order_thread, run_order_tasks, should_resend
-)
+HANDLERS = {
+    events.ORDER_MESSAGE_KIND: MessageHandler(
+        validate_order_message, handle_order_thread, run_order_tasks, should_resend
+    )
+}

@@ -12,7 +12,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.p2p.messaging.contact import get_contact
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol import validation
@@ -58,7 +58,6 @@ STATUS_FILTERS: dict[str, tuple[OrderStatus, ...]] = {
 """Named status filters. Quotes are separate because few of them become orders."""
 
 
-@operation("order.list", reads=True)
 def list_orders(
     tx: Transaction,
     context: NodeContext,
@@ -106,7 +105,6 @@ def build_order_filter(
     )
 
 
-@operation("order.show", reads=True)
 def show_order(tx: Transaction, context: NodeContext, *, order: str, side: str = "") -> tuple[Json, PostCommit]:
     """Return an order by number or ID prefix."""
     order_row = find_order(tx, order, side)
@@ -128,7 +126,6 @@ class PriceLimitFields(TypedDict):
     way: NotRequired[str]
 
 
-@operation("order.buy")
 def buy_from_member(
     tx: Transaction,
     context: NodeContext,
@@ -170,7 +167,6 @@ def buy_from_member(
     return _serialize_current_order(mailbox, thread_id, OrderSide.BUYER), mailbox.post_commit
 
 
-@operation("order.do")
 def submit_order_event(
     tx: Transaction,
     context: NodeContext,
@@ -204,7 +200,6 @@ def submit_order_event(
     return _serialize_current_order(mailbox, order_row.thread_id, own_side), mailbox.post_commit
 
 
-@operation("order.erase")
 def erase_customer_data(tx: Transaction, context: NodeContext, *, order: str) -> tuple[Json, PostCommit]:
     """Erase an order's customer name and address. Its items and signatures are kept."""
     order_row = find_order(tx, order, "")
@@ -215,7 +210,6 @@ def erase_customer_data(tx: Transaction, context: NodeContext, *, order: str) ->
     }, PostCommit()
 
 
-@operation("mail.list", reads=True)
 def list_outbox(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return unacknowledged messages with their delivery status, and this member's relays."""
     catalog = CatalogReader(tx, context)
@@ -367,4 +361,11 @@ def _serialize_current_order(mailbox: MessageBox, thread_id: bytes, side: OrderS
     )
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("order.list", list_orders, is_read_only=True),
+    RpcOperation("order.show", show_order, is_read_only=True),
+    RpcOperation("order.buy", buy_from_member),
+    RpcOperation("order.do", submit_order_event),
+    RpcOperation("order.erase", erase_customer_data),
+    RpcOperation("mail.list", list_outbox, is_read_only=True),
+)

@@ -15,7 +15,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.limits import MAX_TEXT_BYTES
 from coopnode.protocol.orders.models import OrderState
@@ -39,7 +39,6 @@ SHIPPING_SKU = "delivery"
 """Placeholder SKU for the shipping row."""
 
 
-@operation("order.pick", reads=True)
 def get_pick_list(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the unfulfilled quantities of accepted orders, by SKU and order."""
     mailbox, catalog = MessageBox(tx, context), CatalogReader(tx, context)
@@ -71,7 +70,6 @@ def _serialize_order_ref(order_row: OrderRow, catalog: CatalogReader) -> Json:
     }
 
 
-@operation("order.seen")
 def mark_order_seen(tx: Transaction, context: NodeContext, *, order: str, side: str = "") -> tuple[Json, PostCommit]:
     """Mark an order's notifications as read."""
     order_row = find_order(tx, order, side)
@@ -81,7 +79,6 @@ def mark_order_seen(tx: Transaction, context: NodeContext, *, order: str, side: 
 # CSV export
 
 
-@operation("order.table", reads=True)
 def export_orders(
     tx: Transaction,
     context: NodeContext,
@@ -149,7 +146,6 @@ def _iter_csv_rows(order_row: OrderRow, order: OrderState, catalog: CatalogReade
 # Saved replies
 
 
-@operation("reply.list", reads=True)
 def list_saved_replies(tx: Transaction, _: NodeContext) -> tuple[Json, PostCommit]:
     """Return the seller's saved replies."""
     return {
@@ -157,7 +153,6 @@ def list_saved_replies(tx: Transaction, _: NodeContext) -> tuple[Json, PostCommi
     }, PostCommit()
 
 
-@operation("reply.keep")
 def save_reply(tx: Transaction, _: NodeContext, *, name: str, text: str) -> tuple[Json, PostCommit]:
     """Save a reply template. It may contain {name}, {number} and {total}."""
     name, text = " ".join(name.split()), text.strip()
@@ -172,7 +167,6 @@ def save_reply(tx: Transaction, _: NodeContext, *, name: str, text: str) -> tupl
     return {"name": name}, PostCommit()
 
 
-@operation("reply.remove")
 def remove_reply(tx: Transaction, _: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Delete a saved reply."""
     if not tx.notifications.delete_reply(name):
@@ -193,4 +187,11 @@ def render_saved_reply(text: str, order: Json) -> str:
     return text
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("order.pick", get_pick_list, is_read_only=True),
+    RpcOperation("order.seen", mark_order_seen),
+    RpcOperation("order.table", export_orders, is_read_only=True),
+    RpcOperation("reply.list", list_saved_replies, is_read_only=True),
+    RpcOperation("reply.keep", save_reply),
+    RpcOperation("reply.remove", remove_reply),
+)

@@ -9,13 +9,12 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.storage import Transaction
 
 
-@operation("delivery.set")
 def set_shipping_method(tx: Transaction, context: NodeContext, *, way: str, said: Json) -> tuple[Json, PostCommit]:
     """Create or replace a shipping method from its name and the other fields of its record."""
     way = " ".join(way.split())
@@ -27,7 +26,6 @@ def set_shipping_method(tx: Transaction, context: NodeContext, *, way: str, said
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("delivery.remove")
 def remove_shipping_method(tx: Transaction, context: NodeContext, *, way: str) -> tuple[Json, PostCommit]:
     """Remove a shipping method."""
     key = shipping_terms.derive_shipping_key(way)
@@ -37,7 +35,6 @@ def remove_shipping_method(tx: Transaction, context: NodeContext, *, way: str) -
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("delivery.list", reads=True)
 def list_shipping_methods(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return all shipping methods."""
     methods = []
@@ -48,4 +45,8 @@ def list_shipping_methods(tx: Transaction, context: NodeContext) -> tuple[Json, 
     return {"ways": methods, **publication_status.get_publication_status(tx, context)}, PostCommit()
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("delivery.set", set_shipping_method),
+    RpcOperation("delivery.remove", remove_shipping_method),
+    RpcOperation("delivery.list", list_shipping_methods, is_read_only=True),
+)

@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
 from coopnode.protocol.limits import MAX_KEY_BYTES
@@ -19,7 +19,6 @@ from coopnode.storage import Transaction
 _KEY_PREFIX = b"carriage/"
 
 
-@operation("tour.set")
 def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, said: Json) -> tuple[Json, PostCommit]:
     """Create or replace the terms of a pickup route. *said* holds the record's other fields."""
     name = " ".join(name.split())
@@ -36,7 +35,6 @@ def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, said: 
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("tour.remove")
 def remove_pickup_route(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Stop offering a pickup route."""
     if own_records.get_own_record(tx, context, POLICY, _make_key(name)) is None:
@@ -45,7 +43,6 @@ def remove_pickup_route(tx: Transaction, context: NodeContext, *, name: str) -> 
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("tour.list", reads=True)
 def list_pickup_routes(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return the terms of this member's pickup routes."""
     policies = own_records.get_own_records(tx, context, POLICY)
@@ -73,4 +70,8 @@ def _make_key(name: str) -> bytes:
     return _KEY_PREFIX + "-".join(name.casefold().split()).encode()[: MAX_KEY_BYTES - len(_KEY_PREFIX)]
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("tour.set", set_pickup_route),
+    RpcOperation("tour.remove", remove_pickup_route),
+    RpcOperation("tour.list", list_pickup_routes, is_read_only=True),
+)

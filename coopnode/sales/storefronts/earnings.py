@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.sales.orders.views import serialize_money
 from coopnode.sales.storefronts.sections import resolve_member
@@ -23,7 +23,6 @@ from coopnode.storage.tables.storefronts import CommissionRow
 MAX_TIME_MS = 2**53
 
 
-@operation("storefront.earned", reads=True)
 def list_commissions(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return commissions earned and owed, by member, month and currency."""
     commissions, catalog, own_member_id = (
@@ -47,7 +46,6 @@ def list_commissions(tx: Transaction, context: NodeContext) -> tuple[Json, PostC
     }, PostCommit()
 
 
-@operation("storefront.paid")
 def mark_commissions_paid(
     tx: Transaction, context: NodeContext, *, member: str, owed: bool = False
 ) -> tuple[Json, PostCommit]:
@@ -98,4 +96,7 @@ def _summarize_commissions(
     return summaries
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("storefront.earned", list_commissions, is_read_only=True),
+    RpcOperation("storefront.paid", mark_commissions_paid),
+)

@@ -18,8 +18,8 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
-from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS, MessageHandler
+from coopnode.core.rpc import RpcOperation
+from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY
@@ -45,7 +45,6 @@ REQUESTED, DECLINED = "asked", "declined"
 """Notification events for the seller and the requester respectively."""
 
 
-@operation("license.grant")
 def grant_license(
     tx: Transaction, context: NodeContext, *, name: str = "", members: Sequence[str] = (), said: Json
 ) -> tuple[Json, PostCommit]:
@@ -76,7 +75,6 @@ def grant_license(
     return {"name": license_name, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("license.revoke")
 def revoke_license(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Revoke a license. Commissions on existing quotes remain due."""
     key = _make_key(name)
@@ -86,7 +84,6 @@ def revoke_license(tx: Transaction, context: NodeContext, *, name: str) -> tuple
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("license.list", reads=True)
 def list_licenses(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """Return granted licenses, incoming requests and outgoing requests."""
     catalog, own_member_id = CatalogReader(tx, context), context.member_id
@@ -118,7 +115,6 @@ def list_licenses(tx: Transaction, context: NodeContext) -> tuple[Json, PostComm
     }, PostCommit()
 
 
-@operation("license.ask")
 def request_license(
     tx: Transaction, context: NodeContext, *, member: str, front: str = "", text: str = ""
 ) -> tuple[Json, PostCommit]:
@@ -154,7 +150,6 @@ def request_license(
     }, mailbox.post_commit
 
 
-@operation("license.refuse")
 def decline_license_request(tx: Transaction, context: NodeContext, *, member: str, why: str) -> tuple[Json, PostCommit]:
     """Decline a member's license request."""
     curator = resolve_member(tx, context, member)
@@ -277,7 +272,13 @@ def _notify(mailbox: MessageBox, request: LicenseRequestRow, at_ms: int) -> None
         )
 
 
-MESSAGE_HANDLERS[LICENSE] = MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: True)
+HANDLERS = {LICENSE: MessageHandler(_validate_message, _handle_thread, lambda _: None, lambda _: True)}
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("license.grant", grant_license),
+    RpcOperation("license.revoke", revoke_license),
+    RpcOperation("license.list", list_licenses, is_read_only=True),
+    RpcOperation("license.ask", request_license),
+    RpcOperation("license.refuse", decline_license_request),
+)

@@ -13,7 +13,7 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.storage import Transaction
@@ -21,7 +21,6 @@ from coopnode.storage import Transaction
 _HEX_COLOR = re.compile(r"#?([0-9a-fA-F]{6})")
 
 
-@operation("storefront.set")
 def set_storefront(
     tx: Transaction,
     context: NodeContext,
@@ -52,7 +51,6 @@ def set_storefront(
     return {"key": slug, **publication_status.get_publication_status(tx, context)}, post_commit
 
 
-@operation("storefront.remove")
 def remove_storefront(tx: Transaction, context: NodeContext, *, key: str) -> tuple[Json, PostCommit]:
     """Delete a storefront and its sections. The listings are not affected."""
     require_own_storefront(tx, context, key)
@@ -65,7 +63,6 @@ def remove_storefront(tx: Transaction, context: NodeContext, *, key: str) -> tup
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("storefront.list", reads=True)
 def list_own_storefronts(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
     """List this member's storefronts."""
     rows = own_records.get_own_records(tx, context, STOREFRONT).items()
@@ -97,4 +94,8 @@ def parse_color(text: str) -> int:
     return int(match[1], 16)
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("storefront.set", set_storefront),
+    RpcOperation("storefront.remove", remove_storefront),
+    RpcOperation("storefront.list", list_own_storefronts, is_read_only=True),
+)

@@ -17,7 +17,7 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, operation
+from coopnode.core.rpc import RpcOperation
 from coopnode.protocol.catalog.records import SECTION
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.sales.cart.seller_terms import SellerTerms
@@ -31,7 +31,6 @@ UNLICENSED = "unlicensed"
 _HASH_KEY_CHARS = 12
 
 
-@operation("section.list", reads=True)
 def list_sections(tx: Transaction, context: NodeContext, *, front: str) -> tuple[Json, PostCommit]:
     """Return a storefront's sections, including hidden items and why they are hidden."""
     operations.require_own_storefront(tx, context, front)
@@ -42,7 +41,6 @@ def list_sections(tx: Transaction, context: NodeContext, *, front: str) -> tuple
     }, PostCommit()
 
 
-@operation("section.set")
 def set_section(
     tx: Transaction,
     context: NodeContext,
@@ -87,7 +85,6 @@ def set_section(
     return _save_section(tx, context, front, StorefrontSection(key, record))
 
 
-@operation("section.remove")
 def remove_section(tx: Transaction, context: NodeContext, *, front: str, section: str) -> tuple[Json, PostCommit]:
     """Delete a section from a storefront."""
     key = require_section(tx, context, front, section).key
@@ -95,7 +92,6 @@ def remove_section(tx: Transaction, context: NodeContext, *, front: str, section
     return publication_status.get_publication_status(tx, context), post_commit
 
 
-@operation("section.put")
 def add_section_item(
     tx: Transaction,
     context: NodeContext,
@@ -122,7 +118,6 @@ def add_section_item(
     return _save_section(tx, context, front, StorefrontSection(existing.key, {**existing.record, "goods": items}))
 
 
-@operation("section.take")
 def remove_section_item(
     tx: Transaction, context: NodeContext, *, front: str, section: str, member: str, sku: str
 ) -> tuple[Json, PostCommit]:
@@ -193,4 +188,10 @@ def _make_key(storefront_key: str, name: str) -> str:
     return hashlib.sha256(slug.encode()).hexdigest()[:_HASH_KEY_CHARS]
 
 
-OPERATIONS: tuple[RpcOperation, ...] = ()
+OPERATIONS = (
+    RpcOperation("section.list", list_sections, is_read_only=True),
+    RpcOperation("section.set", set_section),
+    RpcOperation("section.remove", remove_section),
+    RpcOperation("section.put", add_section_item),
+    RpcOperation("section.take", remove_section_item),
+)

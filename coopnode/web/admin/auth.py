@@ -16,7 +16,7 @@ from coopnode.common import i18n
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import require_operation
+from coopnode.node.registry import require_operation
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
 from coopnode.web.middleware import csrf, sessions

@@ -9,9 +9,9 @@ from aiohttp import web
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import require_operation
 from coopnode.governance.members import founding
 from coopnode.governance.views import GovernanceView
+from coopnode.node.registry import require_operation
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
 from coopnode.web.control_socket import list_connected_peers

@@ -12,8 +12,8 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import require_operation
 from coopnode.goal_rooms import calendar, guest_links
+from coopnode.node.registry import require_operation
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.rendering import goal_room_forms

@@ -13,7 +13,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
-from coopnode.core.rpc import require_operation
+from coopnode.node.registry import require_operation
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 

@@ -12,9 +12,10 @@ from typing import Any
 import msgspec
 from aiohttp import web
 
-from coopnode import goal_rooms
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
+from coopnode.goal_rooms import calendar as room_calendar
+from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms.schemas import OpenRoomRequest, OpenRoomResponse, RoomActionRequest, RoomResponse
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import Transaction
@@ -33,9 +34,7 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
         catalog.require_coop(node)
         await checkout.check_room_limit(request)
         arguments = msgspec.structs.asdict(body) | {"invite": list(body.invite)}
-        result = await node.run_action(
-            lambda tx: goal_rooms.operations.open_room_as_guest(tx, node.context, **arguments)
-        )
+        result = await node.run_action(lambda tx: room_operations.open_room_as_guest(tx, node.context, **arguments))
         return no_store_json_response(
             _to_api_schema(result | {"page": f"{catalog.get_site_url(node)}/room/{result['link']}"}, OpenRoomResponse)
         )
@@ -46,8 +45,8 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
         catalog.require_coop(node)
 
         def build(tx: Transaction) -> Json:
-            guest = goal_rooms.operations.require_guest(tx, access_token)
-            view, _ = goal_rooms.operations.show_room(tx, node.context, room=guest.room_id.hex(), seat=guest.seat)
+            guest = room_operations.require_guest(tx, access_token)
+            view, _ = room_operations.show_room(tx, node.context, room=guest.room_id.hex(), seat=guest.seat)
             return view
 
         return no_store_json_response(_to_api_schema(await node.read(build), RoomResponse))
@@ -56,15 +55,13 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
         """Perform an action in a room."""
         access_token, body = request.match_info["link"], await parse_json_body(request, RoomActionRequest)
         catalog.require_coop(node)
-        guest = await node.read(goal_rooms.operations.require_guest, access_token)
+        guest = await node.read(room_operations.require_guest, access_token)
         checkout.check_action_limit(guest)
 
         def perform(tx: Transaction) -> tuple[Json, PostCommit]:
-            seat_arguments, action_arguments = (
-                {"room": guest.room_id.hex(), "seat": guest.seat},
-                {"act": body.act, "said": body.said},
+            return room_operations.perform_room_action(
+                tx, node.context, room=guest.room_id.hex(), seat=guest.seat, act=body.act, said=body.said
             )
-            return goal_rooms.operations.perform_room_action(tx, node.context, **seat_arguments, **action_arguments)
 
         return no_store_json_response(_to_api_schema(await node.run_action(perform), RoomResponse))
 
@@ -74,10 +71,8 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
         catalog.require_coop(node)
 
         def build(tx: Transaction) -> str:
-            guest = goal_rooms.operations.require_guest(tx, access_token)
-            view, _ = goal_rooms.calendar.export_room_calendar(
-                tx, node.context, room=guest.room_id.hex(), seat=guest.seat
-            )
+            guest = room_operations.require_guest(tx, access_token)
+            view, _ = room_calendar.export_room_calendar(tx, node.context, room=guest.room_id.hex(), seat=guest.seat)
             return str(view["calendar"])
 
         return _calendar_response(await node.read(build))
@@ -86,9 +81,7 @@ def create_routes(node: NodeRuntime, checkout: CheckoutService) -> Iterator[web.
         """Return the member's polls and room due dates as iCalendar."""
         access_token = request.match_info["link"]
         catalog.require_coop(node)
-        return _calendar_response(
-            await node.read(goal_rooms.calendar.render_member_calendar, node.context, access_token)
-        )
+        return _calendar_response(await node.read(room_calendar.render_member_calendar, node.context, access_token))
 
     yield from bind_operation(endpoints.ROOM_OPEN, create_room)
     yield from bind_operation(endpoints.ROOM, get_room)
@@ -103,5 +96,5 @@ def _to_api_schema(view: Json, schema: type[msgspec.Struct]) -> Any:
 
 
 def _calendar_response(text: str) -> web.Response:
-    headers = {"Content-Type": goal_rooms.calendar.MEDIA_TYPE, "Cache-Control": "no-store"}
+    headers = {"Content-Type": room_calendar.MEDIA_TYPE, "Cache-Control": "no-store"}
     return web.Response(body=text.encode(), headers=headers)

@@ -128,7 +128,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
 
         def perform(tx: Transaction) -> tuple[Json, PostCommit]:
             # No email field: guests must not be able to make this node send email.
-            invitee = {name: form.get(name, "") for name in ("member", "guest", "role")}
+            invitee: Json = {name: form.get(name, "") for name in ("member", "guest", "role")}
             return room_operations.invite_participant(
                 tx, node.context, **invitee, without_talk="without_talk" in form, **_get_seat_arguments(guest)
             )

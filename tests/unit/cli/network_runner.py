@@ -5,14 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-import msgspec
 import pytest
 
 from coopnode.cli import context
 from coopnode.common.data_dir import DataDirectory
-from coopnode.common.rpc import ResultT, RpcRequest, get_result_type
-from coopnode.core.rpc import require_operation
-from coopnode.node.registry import OPERATIONS
+from coopnode.node.registry import require_operation
 from tests.support.members import InMemoryCoop
 from tests.unit.cli.runner import NodeCli
 
@@ -35,15 +32,6 @@ class InMemoryRpcClient:
             response = core.database.read(operation.run, core, **arguments)[0]
             return response | RUNTIME_STATUS if name == "status" else response
         return self._net.run_operation(self._name, operation.run, **arguments)
-
-    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
-        operation, context = OPERATIONS[type(request)], self._net[self._name].context
-        if operation.is_read_only:
-            result, _ = context.database.read(operation.run, context, request)
-        else:
-            result = self._net.run_operation(self._name, operation.run, request)
-        decoded: ResultT = msgspec.msgpack.decode(msgspec.msgpack.encode(result), type=get_result_type(type(request)))
-        return decoded
 
     def close(self) -> None:
         """Do nothing; the client holds no resources."""

@@ -14,7 +14,7 @@ from click.testing import CliRunner, Result
 from coopnode.cli import main
 from coopnode.cli.commands import testimonial
 from coopnode.cli.context import CliContext
-from coopnode.core.rpc import OPERATIONS
+from coopnode.node.registry import OPERATIONS
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 
 

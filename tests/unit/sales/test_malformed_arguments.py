@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.core.rpc import OPERATIONS
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.registry import OPERATIONS
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.discounts import operations as discount_operations
@@ -146,7 +146,7 @@ def mutate_arguments(arguments: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
 
 def test_every_operation_is_covered() -> None:
     assert {
-        name for name, operation in OPERATIONS.items() if operation.run.__module__.startswith(PACKAGES)
+        name for name, operation in OPERATIONS.items() if operation.handler.__module__.startswith(PACKAGES)
     } == VALID_ARGUMENTS.keys()
 
 

@@ -343,7 +343,7 @@ def test_invalid_storefront_operations_are_rejected(
 
 
 def test_storefront_color_is_kept_until_cleared(storefront_env: StorefrontEnvironment) -> None:
-    def set_color(**fields: str) -> Any:
+    def set_color(**fields: Any) -> Any:
         storefront_env.net.run_operation(
             "bert", lambda tables, core: storefront_operations.set_storefront(tables, core, name="Corner", **fields)
         )
@@ -363,7 +363,7 @@ def test_long_section_name_is_truncated_and_section_size_is_limited(
     storefront_env.net.run_operation(
         "bert", lambda tables, core: storefront_operations.set_storefront(tables, core, name="x" * 64)
     )
-    arguments = {"front": "x" * 64, "name": "All that one needs for the very first loaf of bread"}
+    arguments: dict[str, Any] = {"front": "x" * 64, "name": "All that one needs for the very first loaf of bread"}
     result = storefront_env.net.run_operation(
         "bert", lambda tables, core: sections.set_section(tables, core, **arguments)
     )
