@@ -48,7 +48,8 @@ def _iter_command_blocks(context: click.Context) -> Iterator[str]:
         # Click marks preformatted paragraphs with a backspace character.
         if text := paragraph.replace("\b", "").strip("\n"):
             yield f"```text\n{text}\n```" if "\b" in paragraph else _escape_html(text)
-    records = filter(None, (param.get_help_record(context) for param in command.params))
+    options = [param for param in command.params if isinstance(param, click.Option)]
+    records = filter(None, (option.get_help_record(context) for option in options))
     yield _format_table(
         ("Option", "Description"),
         [(", ".join(f"`{name}`" for name in re.split(r", | / ", names)), text) for names, text in records],
