@@ -5,7 +5,7 @@
 #   podman run -d --name coopnode -v coopnode:/data -p 127.0.0.1:8420:8420 coopnode
 #
 # To use another base image (Python 3.11 or later, with venv), pass --build-arg BASE=...
-# `make try-image` builds and runs the image. tests/e2e/test_container_image.py replays the steps without a runtime.
+# `make test-image` builds and runs the image. tests/e2e/test_container_image.py replays the steps without a runtime.
 
 ARG BASE=docker.io/library/python:3.13-slim
 FROM $BASE AS builder

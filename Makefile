@@ -1,4 +1,4 @@
-# What a person types and what CI runs: the same targets. Needs GNU Make and Python 3.11 or later, nothing else.
+# Development tasks, also used by CI. Requires GNU Make and Python 3.11 or later.
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
@@ -6,174 +6,182 @@
 
 PYTHON ?= python3
 VENV ?= .venv
-# Two workers: the protocol tests are a third faster with them, and the tests of processes wait more than they work.
+# Number of parallel test processes.
 WORKERS ?= 2
-# Handed on by `make demo`, `make run`, `make bench` and the test targets: make demo ARGS=--once
+# Extra arguments for the command that a target runs, for example: make demo ARGS=--once
 ARGS ?=
 STEPS ?= 100000
 TIME ?= 30m
 
-# Some machines keep Python from writing down what it has compiled. Then each process that a test starts compiles the
-# whole node again, which is a third of all its work.
+# Always cache bytecode. Otherwise every subprocess that a test starts recompiles the package.
 export PYTHONDONTWRITEBYTECODE :=
 
 BIN := $(VENV)/bin
 PYTEST := $(BIN)/python -m pytest
-RULES := tests/unit/protocol tests/conformance/vectors
+PROTOCOL_TESTS := tests/unit/protocol tests/conformance/vectors
 
 .PHONY: help
-help: ## list these targets
-	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(firstword $(MAKEFILE_LIST)) | expand -t 24
+help: ## list the targets
+	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(firstword $(MAKEFILE_LIST)) | expand -t 28
 
-# ── set up ───────────────────────────────────────────────────────────────────────────────────────
+# Setup
 
 .PHONY: venv
-venv: $(VENV)/installed ## make .venv and install coopnode and its test tools in it
+venv: $(VENV)/installed-test ## create .venv with coopnode and the development tools
 
-# The stamp is a copy of the setup.cfg that was installed: a new time stamp alone (a fresh checkout) installs nothing.
-$(VENV)/installed: setup.cfg
-	@if cmp -s setup.cfg $@ && $(BIN)/python -c 'import coopnode, pytest' 2>/dev/null; then touch $@; exit 0; fi; \
+# The suffix is `runtime` or the name of an extra. Each stamp is a copy of the setup.cfg that was installed, so a
+# changed modification time alone does not reinstall anything.
+$(VENV)/installed-%: setup.cfg
+	@if cmp -s setup.cfg $@ && $(BIN)/python -c 'import coopnode' 2>/dev/null; then touch $@; exit 0; fi; \
 	fail() { echo "$$1" >&2; exit 1; }; \
-	new_enough='import sys; sys.exit(sys.version_info < (3, 11))'; \
-	if ! $(BIN)/python -c "$$new_enough" 2>/dev/null || ! $(BIN)/python -m pip --version >/dev/null 2>&1; then \
-		command -v '$(PYTHON)' >/dev/null || fail "There is no '$(PYTHON)' here. Install Python 3.11 or later, or name it: make PYTHON=python3.12"; \
-		$(PYTHON) -c "$$new_enough" || fail "coopnode needs Python 3.11 or later; '$(PYTHON)' is $$($(PYTHON) --version 2>&1). Name a newer one: make PYTHON=python3.12"; \
-		$(PYTHON) -c 'import ensurepip, venv' 2>/dev/null || fail "'$(PYTHON)' cannot make virtual environments. On Debian and Ubuntu: apt install python3-venv"; \
-		echo "Making $(VENV) with $$($(PYTHON) --version)."; \
-		$(PYTHON) -m venv --clear $(VENV) || fail "The virtual environment $(VENV) could not be made; the reason is above."; \
+	check_version='import sys; sys.exit(sys.version_info < (3, 11))'; \
+	if ! $(BIN)/python -c "$$check_version" 2>/dev/null || ! $(BIN)/python -m pip --version >/dev/null 2>&1; then \
+		command -v '$(PYTHON)' >/dev/null || fail "'$(PYTHON)' not found. Install Python 3.11 or later, or select one: make PYTHON=python3.12"; \
+		$(PYTHON) -c "$$check_version" || fail "coopnode requires Python 3.11 or later, but '$(PYTHON)' is $$($(PYTHON) --version 2>&1). Select a newer one: make PYTHON=python3.12"; \
+		$(PYTHON) -c 'import ensurepip, venv' 2>/dev/null || fail "'$(PYTHON)' cannot create virtual environments. On Debian and Ubuntu: apt install python3-venv"; \
+		echo "Creating $(VENV) with $$($(PYTHON) --version)."; \
+		$(PYTHON) -m venv --clear $(VENV) || fail "Could not create the virtual environment $(VENV)."; \
 	fi; \
-	echo "Installing coopnode and its test tools in $(VENV)."; \
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input --editable '.[test]' >$(VENV)/pip.log 2>&1 \
-		|| { cat $(VENV)/pip.log >&2; fail "Installing failed; what pip said is above. It needs the network once."; }; \
+	echo "Installing coopnode and its $* dependencies in $(VENV)."; \
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input \
+		--editable '.$(if $(filter-out runtime,$*),[$*])' >$(VENV)/pip.log 2>&1 \
+		|| { cat $(VENV)/pip.log >&2; fail "Installation failed; see the output of pip above. It requires network access."; }; \
 	cp setup.cfg $@
 
-# ── use ──────────────────────────────────────────────────────────────────────────────────────────
+# Running
 
 .PHONY: demo
-demo: venv ## a co-op of five shops on this machine, until Ctrl-C (ARGS=--once checks it and ends)
+demo: $(VENV)/installed-runtime ## run a local co-op of five shops until Ctrl-C (ARGS=--once checks it and exits)
 	@$(BIN)/coopnode demo $(ARGS)
 
 .PHONY: run
-run: venv ## run the node of this machine's user (ARGS='--port 8421')
+run: $(VENV)/installed-runtime ## run your own node (ARGS='--port 8421')
 	@$(BIN)/coopnode run $(ARGS)
 
-# ── check ────────────────────────────────────────────────────────────────────────────────────────
+# Checks that CI runs. tests/conftest.py decides which tests are `slow`.
 
 .PHONY: test
-test: lint types coverage ## everything that must hold: lint, types, coverage of protocol/, all tests
-	$(PYTEST) --cache-clear --numprocesses=$(WORKERS) -m 'not long' $(RULES:%=--ignore=%) $(ARGS)
+test: lint typecheck ## lint, types, fast unit tests, test vectors and a few end-to-end tests
+	$(PYTEST) --numprocesses=$(WORKERS) -m 'not slow and not long' $(ARGS)
 
-.PHONY: test-long
-test-long: venv ## what takes minutes: two versions in one co-op, a fresh machine, a node under attack
-	$(PYTEST) -m long $(ARGS)
-
-.PHONY: test-quick
-test-quick: venv ## the tests that need no processes and no patience
-	$(PYTEST) --numprocesses=$(WORKERS) -m 'not e2e and not slow' $(ARGS)
-
-.PHONY: test-postgres
-test-postgres: venv ## the tests of nodes, processes and pages once more, with every store in PostgreSQL (half an hour)
-	$(PYTEST) --numprocesses=$(WORKERS) --postgresql -m 'not long' tests/unit tests/e2e tests/browser $(ARGS)
-
-.PHONY: e2e
-e2e: venv ## the tests with real processes
-	$(PYTEST) -m e2e $(ARGS)
-
-.PHONY: languages
-languages: venv ## bring the catalogues of the pages' languages up to date; what is new comes in empty
-	$(BIN)/python -m tests.tools.translations
+.PHONY: test-all
+test-all: coverage ## the tests that `make test` leaves out, including protocol coverage (half an hour)
+	$(PYTEST) --numprocesses=$(WORKERS) -m 'slow and not long' $(PROTOCOL_TESTS:%=--ignore=%) $(ARGS)
 
 .PHONY: lint
-lint: venv ## ruff: rules and format
+lint: venv ## check style, formatting and import contracts
 	$(BIN)/ruff check --quiet .
 	$(BIN)/ruff format --quiet --check .
+	$(BIN)/lint-imports --no-cache
 
-.PHONY: types
-types: venv ## mypy, strict
+.PHONY: typecheck
+typecheck: venv ## run mypy in strict mode
 	$(BIN)/mypy --no-error-summary
 
 .PHONY: coverage
-coverage: venv ## every branch of protocol/ is reached by its own tests
+coverage: venv ## run the protocol tests and require 100% branch coverage of coopnode/protocol
 	@mkdir -p build/coverage
 	@$(BIN)/coverage erase
-	$(BIN)/coverage run -m pytest --quiet --numprocesses=$(WORKERS) $(RULES)
+	$(BIN)/coverage run -m pytest --numprocesses=$(WORKERS) $(PROTOCOL_TESTS)
 	@$(BIN)/coverage combine --quiet
 	$(BIN)/coverage report
 
+.PHONY: docs
+docs: $(VENV)/installed-docs ## build the documentation site; warnings are errors
+	$(BIN)/mkdocs build --strict $(ARGS)
+
+# Further checks
+
+.PHONY: test-e2e
+test-e2e: venv ## only the tests that start node processes
+	$(PYTEST) -m e2e $(ARGS)
+
+.PHONY: test-long
+test-long: venv ## tests that take minutes each or need an idle machine
+	$(PYTEST) -m long $(ARGS)
+
+.PHONY: test-postgres
+test-postgres: venv ## the unit, end-to-end and browser tests on PostgreSQL (half an hour)
+	$(PYTEST) --numprocesses=$(WORKERS) --postgresql -m 'not long' tests/unit tests/e2e tests/browser $(ARGS)
+
+.PHONY: test-image
+test-image: venv ## build and smoke-test the container image (requires root, debootstrap and buildah)
+	$(BIN)/python -m tests.tools.container_image $(ARGS)
+
+.PHONY: vectors-check
+vectors-check: venv ## fail if a test vector would change
+	$(BIN)/python -m tests.conformance.vectors.generate --check
+
+.PHONY: model-check
+model-check: venv ## model-check the consensus rules (a minute; requires spin and gcc)
+	$(BIN)/python -m tests.conformance.model_check
+
+.PHONY: fuzz-api
+fuzz-api: venv ## fuzz the HTTP API from its OpenAPI document (ARGS='--max-examples 2000')
+	$(BIN)/python -m tests.fuzz.api $(ARGS)
+
+.PHONY: mutation-protocol
+mutation-protocol: venv ## check that the simulator detects bugs inserted into the protocol (ARGS='--only session')
+	$(BIN)/python -m tests.mutation.protocol --workers $(WORKERS) --json build/mutation-protocol.json $(ARGS)
+
+.PHONY: mutation-defenses
+mutation-defenses: venv ## check that disabling a defense of the threat model fails its tests (ARGS='--only images')
+	$(BIN)/python -m tests.mutation.defenses --workers $(WORKERS) --json build/mutation-defenses.json $(ARGS)
+
+.PHONY: faults
+faults: venv ## run all fault injection and fuzzing suites (TIME=30m)
+	$(BIN)/python -m tests.faults --time $(TIME) $(ARGS)
+
+.PHONY: faults-consensus
+faults-consensus: venv ## search 100,000 runs with Byzantine faults for conflicting final blocks (ARGS='--runs 5000')
+	$(BIN)/python -m tests.faults.consensus $(ARGS)
+
+.PHONY: faults-orders
+faults-orders: venv ## place orders under crashes, message loss and restores (STEPS=100000)
+	$(BIN)/python -m tests.faults.orders --steps $(STEPS) $(ARGS)
+
+.PHONY: bench
+bench: venv ## run the benchmarks; results go to build/bench/
+	@mkdir -p build/bench
+	$(BIN)/python -m benchmarks $(ARGS)
+
+.PHONY: simulations
+simulations: venv ## run the network simulations with up to 10,000 nodes (half an hour)
+	@for scenario in 'single --nodes 100' 'many --nodes 100' 'burst --nodes 100' \
+		'crash --nodes 1000 --share 0.3' 'crash --nodes 1000 --share 0.5' 'crash --nodes 1000 --share 0.8' \
+		'crash --nodes 1000 --share 0.9' 'crash --nodes 1000 --share 0.95' 'liars --nodes 300' \
+		'partition --nodes 100 --minutes 60' 'anti-entropy --nodes 1000' 'reconnect --nodes 10002 --held 10000' \
+		'cost --nodes 200 --members 5000' 'random --nodes 10000 --items 20 --warm 20'; do \
+		echo "== $$scenario =="; $(BIN)/coopnode simulate --seed 7 --scenario $$scenario $(ARGS) || exit 1; \
+	done
+
+# Maintenance
+
 .PHONY: format
-format: venv ## rewrite the code the way `make lint` wants it
+format: venv ## format the code and apply automatic lint fixes
 	$(BIN)/ruff check --quiet --fix .
 	$(BIN)/ruff format --quiet .
 
+.PHONY: translations
+translations: venv ## update and compile the message catalogs
+	$(BIN)/python -m tests.tools.translations
+
 .PHONY: vectors
-vectors: venv ## write protocol/vectors/ anew; a changed vector is a changed protocol
+vectors: venv ## regenerate protocol/vectors/; a changed vector is a protocol change
 	$(BIN)/python -m tests.conformance.vectors.generate
 
-.PHONY: vectors-check
-vectors-check: venv ## fail if a vector would change
-	$(BIN)/python -m tests.conformance.vectors.generate --check
-
-.PHONY: check-model
-check-model: venv ## go through every state of the models of the voting rules (a minute; needs spin and gcc)
-	$(BIN)/python -m tests.conformance.model_check
-
-.PHONY: try-api
-try-api: venv ## ask a node what its own OpenAPI document allows and forbids (minutes; ARGS='--max-examples 2000')
-	$(BIN)/python -m tests.fuzz.api $(ARGS)
-
-.PHONY: mutants
-mutants: venv ## plant bugs, one at a time: does the simulator find them? (minutes; ARGS='--only session')
-	$(BIN)/python -m tests.mutation.protocol --workers $(WORKERS) --json build/mutants.json $(ARGS)
-
-.PHONY: twins
-twins: venv ## switch off each defence of docs/threats.md: does its test fail? (minutes; ARGS='--only pictures')
-	$(BIN)/python -m tests.mutation.defenses --workers $(WORKERS) --json build/twins.json $(ARGS)
-
-.PHONY: check-minutes
-check-minutes: venv ## look for contradicting official pages in 100,000 runs full of lies and faults (ARGS='--runs 5000')
-	$(BIN)/python -m tests.faults.consensus $(ARGS)
-
-.PHONY: try-orders
-try-orders: venv ## let shops buy from each other while nodes die, letters get lost and old disks come back (STEPS=100000)
-	$(BIN)/python -m tests.faults.orders --steps $(STEPS) $(ARGS)
-
-.PHONY: trust
-trust: venv ## try what a node must survive, for as long as you like (TIME=30m); one report in build/trust/
-	$(BIN)/python -m tests.faults --time $(TIME) $(ARGS)
-
-.PHONY: try-image
-try-image: venv ## build the container image on a bare Debian and run it (minutes; needs root, debootstrap and buildah)
-	$(BIN)/python -m tests.tools.container_image $(ARGS)
-
 .PHONY: lock
-lock: venv ## fix the latest versions of all packages, with their hashes: requirements.lock, docs/dependencies.md
+lock: venv ## upgrade requirements.lock and regenerate the list of dependencies
 	@$(BIN)/python -m pip install --quiet --disable-pip-version-check uv
 	$(BIN)/uv pip compile setup.cfg --quiet --upgrade --universal --python-version 3.11 --generate-hashes --no-header --no-annotate --output-file requirements.lock
 	$(BIN)/python -m tests.tools.dependencies
 
 .PHONY: sbom
-sbom: venv ## write what a node is made of for programs (CycloneDX): build/sbom.json
+sbom: venv ## write a CycloneDX software bill of materials to build/sbom.json
 	@mkdir -p build
 	$(BIN)/python -m tests.tools.dependencies build/sbom.json
 
-.PHONY: bench
-bench: venv ## measure the promises of docs/promises.md; results in build/bench/
-	@mkdir -p build/bench
-	$(BIN)/python -m benchmarks $(ARGS)
-
-.PHONY: simulations
-simulations: venv ## play the scenarios of docs/promises.md (half an hour; 10,000 nodes are the longest)
-	@for what in 'single --nodes 100' 'many --nodes 100' 'burst --nodes 100' \
-		'crash --nodes 1000 --share 0.3' 'crash --nodes 1000 --share 0.5' 'crash --nodes 1000 --share 0.8' \
-		'crash --nodes 1000 --share 0.9' 'crash --nodes 1000 --share 0.95' 'liars --nodes 300' \
-		'partition --nodes 100 --minutes 60' 'anti-entropy --nodes 1000' 'reconnect --nodes 10002 --held 10000' \
-		'cost --nodes 200 --members 5000' 'random --nodes 10000 --items 20 --warm 20'; do \
-		echo "── $$what ──"; $(BIN)/coopnode simulate --seed 7 --scenario $$what $(ARGS) || exit 1; \
-	done
-
-# ── tidy ─────────────────────────────────────────────────────────────────────────────────────────
-
 .PHONY: clean
-clean: ## remove what was built and cached; .venv stays
+clean: ## remove build output and caches, but not .venv
 	@rm -rf build dist .coverage .coverage.* .hypothesis .mypy_cache .pytest_cache .ruff_cache *.egg-info
-	@find protocol coopnode tests benchmarks -name __pycache__ -type d -prune -exec rm -rf {} + 2>/dev/null || true
+	@find coopnode tests benchmarks -name __pycache__ -type d -prune -exec rm -rf {} + 2>/dev/null || true

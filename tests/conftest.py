@@ -1,4 +1,4 @@
-"""Shared pytest configuration: the PostgreSQL option and the no-skip policy.
+"""Shared pytest configuration: the split into fast and slow tests, the PostgreSQL option and the no-skip policy.
 
 A test that needs more than Python is skipped, with a reason, if the tool is missing. `.ci/run` installs all tools and
 sets REQUIRE_ALL=1, which turns skips into failures so that they cannot hide untested code.
@@ -10,15 +10,58 @@ import os
 import signal
 import threading
 from collections.abc import Generator, Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-E2E_DIR = Path(__file__).resolve().parent / "e2e"
+TESTS_DIR = Path(__file__).resolve().parent
+E2E_DIR = TESTS_DIR / "e2e"
 SHARED_DIR = Path(__file__).resolve().parents[2] / "shared"
 """Optional directory next to the repository with published vectors and real exports."""
 REQUIRE_ALL = os.environ.get("REQUIRE_ALL") == "1"
+
+SLOW_PATHS = (
+    "browser",
+    "conformance/test_model_check.py",
+    "conformance/verifier",
+    "e2e",
+    "faults",
+    "fuzz",
+    "mutation",
+    "unit/cli",
+    "unit/core/consensus",
+    "unit/core/test_publisher_stateful.py",
+    "unit/core/test_restore_scenarios.py",
+    "unit/goal_rooms/test_convergence.py",
+    "unit/goal_rooms/test_handlers.py",
+    "unit/goal_rooms/test_rfq_responses.py",
+    "unit/goal_rooms/test_testimonials.py",
+    "unit/governance",
+    "unit/node",
+    "unit/p2p",
+    "unit/protocol",
+    "unit/sales/storefronts",
+    "unit/shopping/planner",
+    "unit/simulator",
+    "unit/storage/postgres",
+    "unit/storage/trie",
+    "unit/treasury/test_reports.py",
+    "unit/treasury/test_statements.py",
+    "unit/web/admin",
+    "unit/web/workers",
+)
+"""Tests that `make test` leaves to `make test-all`. The protocol tests run there with coverage measurement."""
+FAST_PATHS = (
+    "e2e/test_checkout.py",
+    "e2e/test_doctor.py",
+    "unit/cli/test_help.py",
+    "unit/governance/test_parsing.py",
+    "unit/governance/test_voting.py",
+    "unit/p2p/test_broadcast.py",
+)
+"""Exceptions to `SLOW_PATHS`."""
 
 
 def get_skip_failure(report: pytest.TestReport | pytest.CollectReport) -> str | None:
@@ -87,13 +130,23 @@ def pytest_configure() -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Mark tests in tests/e2e as e2e, and deselect SQLite-only tests under --postgresql."""
+    """Add the e2e and slow markers by path, and deselect SQLite-only tests under --postgresql."""
     if config.getoption("--postgresql"):
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("on_file")])
         items[:] = [item for item in items if not item.get_closest_marker("on_file")]
     for item in items:
         if E2E_DIR in item.path.parents:
             item.add_marker(pytest.mark.e2e)
+        if _is_slow(item.path):
+            item.add_marker(pytest.mark.slow)
+
+
+@cache
+def _is_slow(path: Path) -> bool:
+    def is_under(names: tuple[str, ...]) -> bool:
+        return any(path.is_relative_to(TESTS_DIR / name) for name in names)
+
+    return is_under(SLOW_PATHS) and not is_under(FAST_PATHS)
 
 
 @pytest.hookimpl(wrapper=True)

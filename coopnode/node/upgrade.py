@@ -20,7 +20,7 @@ from coopnode.core import keystore
 from coopnode.node import backup
 from coopnode.node.hosting import archive
 from coopnode.storage import StorageError, snapshot, versions
-from coopnode.storage.integrity import open_read_only
+from coopnode.storage.engines import open_read_only
 
 log = logging.getLogger(__name__)
 UPGRADE_BACKUP_PREFIX = f"{PREVIOUS_PREFIX}upgrade-"

@@ -10,7 +10,7 @@ from coopnode.storage.database import (
     StorageError,
     StorageUnavailableError,
     Transaction,
-    open_database,
 )
+from coopnode.storage.engines import open_database
 
 __all__ = ["Database", "StaleDatabaseError", "StorageError", "StorageUnavailableError", "Transaction", "open_database"]

@@ -226,18 +226,6 @@ class Database:
         _migrate(connection)
 
 
-def open_database(path: Path, url: str = "") -> Database:
-    """Open or create the SQLite database at *path*, or the PostgreSQL database at *url*. Raises StorageError."""
-    try:
-        if url:
-            from coopnode.storage.postgres.database import PostgresDatabase
-
-            return PostgresDatabase(path, url)
-        return Database(path)
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
-
-
 def _connect(path: Path, cache_kb: int) -> sqlite3.Connection:
     # Connections move between the threads of a pool, but only one thread uses each at a time.
     connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=10)

@@ -6,13 +6,10 @@ and signatures.
 
 from __future__ import annotations
 
-import os
 import sqlite3
 import zlib
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from coopnode.protocol.catalog import head, trie
@@ -20,11 +17,10 @@ from coopnode.protocol.crypto import signing
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database
-from coopnode.storage.database import StorageError, Transaction, bind_tables, translate_error
+from coopnode.storage.database import StorageError, Transaction
 from coopnode.storage.migrations import migrations
 from coopnode.storage.postgres.dialect import get_table_layouts as tables_made
 from coopnode.storage.tables.catalogs import StreamState
-from coopnode.storage.trie.chunk_cache import ChunkCache
 from coopnode.storage.trie.collections import CollectionStore, StaleOutlineError
 from coopnode.storage.trie.outline import ChunkRow, TrieOutline
 
@@ -72,35 +68,6 @@ class StructureCheckResult:
     """Tables with corrupt pages or indexes."""
     is_complete: bool
     """Whether all tables were checked before the deadline."""
-
-
-@contextmanager
-def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = False) -> Iterator[Transaction]:
-    """Open a database read-only, even if it is in use. With *url*, open the PostgreSQL database instead.
-
-    *ignore_schema_errors* skips tables whose schema is corrupt. Raises StorageError.
-    """
-    if url:
-        from coopnode.storage.postgres import database
-
-        with database.open_read_only(url) as tx:
-            yield tx
-        return
-    # SQLite would try to create a WAL file. In a read-only directory nothing can change, so open it as immutable.
-    uri_options = "" if os.access(path.parent, os.W_OK) else "&immutable=1"
-    try:
-        connection = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro{uri_options}", uri=True, isolation_level=None)
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
-    try:
-        if ignore_schema_errors:
-            connection.execute("PRAGMA writable_schema = ON")  # The connection is still read-only.
-        connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
-        yield bind_tables(connection, ChunkCache())
-    except sqlite3.Error as error:
-        raise translate_error(error, path) from error
-    finally:
-        connection.close()
 
 
 def check_version(tx: Transaction) -> None:

@@ -16,8 +16,9 @@ from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.messaging import messages
 from coopnode.protocol.orders import events
 from coopnode.protocol.p2p.items import ItemKind
-from coopnode.storage.database import Transaction, open_database
-from coopnode.storage.integrity import iter_signed_rows, open_read_only
+from coopnode.storage.database import Transaction
+from coopnode.storage.engines import open_database, open_read_only
+from coopnode.storage.integrity import iter_signed_rows
 
 MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
 SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100

@@ -1,6 +1,6 @@
 """Model-check the voting rules with Spin and compare the results with the expected ones.
 
-The expected results are in the table in `protocol/models/README.md`. `make check-model` runs every row; the test suite
+The expected results are in the table in `protocol/models/README.md`. `make model-check` runs every row; the test suite
 runs only the fast ones.
 """
 

@@ -1,6 +1,6 @@
 """Tests that the voting models hold, and fail when a rule is disabled.
 
-Covers only the fast runs; `make check-model` runs all of them.
+Covers only the fast runs; `make model-check` runs all of them.
 """
 
 from __future__ import annotations

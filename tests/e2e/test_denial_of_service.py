@@ -1,4 +1,4 @@
-"""Buyers are served during an attack: a short version of `make trust ARGS='--only attacks'`.
+"""Buyers are served during an attack: a short version of `make faults ARGS='--only attacks'`.
 
 Latency is not asserted here. A request that takes too long counts as failed.
 """

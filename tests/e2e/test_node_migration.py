@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from coopnode.p2p.messaging.contact import get_contact
-from coopnode.storage.integrity import open_read_only
+from coopnode.storage.engines import open_read_only
 from tests.e2e.shop_process import ShopProcess, create_coop_with_cli, wait_for_same_roots, wait_until, write_stock_csv
 
 pytestmark = [pytest.mark.e2e, pytest.mark.long, pytest.mark.timeout(300)]

@@ -1,6 +1,6 @@
 """Run the fault-injection suites (crashes, disks, restores, attacks, Byzantine nodes) within a time budget.
 
-Usage: `make trust TIME=30m` or `python -m tests.faults [--time 30m] [--only crashes,fuzzing] [--seed 0]`. Writes
+Usage: `make faults TIME=30m` or `python -m tests.faults [--time 30m] [--only crashes,fuzzing] [--seed 0]`. Writes
 build/trust/report.md and report.json. Exits with 1 if a guarantee is violated.
 """
 

@@ -1,4 +1,4 @@
-"""The suites of `make trust`, in execution order."""
+"""The suites of `make faults`, in execution order."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Types shared by the suites of `make trust`.
+"""Types shared by the suites of `make faults`.
 
 A suite checks guarantees within a time budget, and reports the target and the measurement for each.
 """

@@ -1,4 +1,4 @@
-"""Crash tests at a few points. `make trust` covers all of them."""
+"""Crash tests at a few points. `make faults` covers all of them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A short power-loss run. `make trust` runs it for longer."""
+"""A short power-loss run. `make faults` runs it for longer."""
 
 from __future__ import annotations
 

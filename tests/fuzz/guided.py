@@ -1,7 +1,7 @@
 """Coverage-guided fuzzing: `python -m tests.fuzz.guided message --seconds 60`.
 
 Requires atheris (`pip install ".[fuzz]"`; Linux and macOS only). Uses the same cases and mutators as `runner`, with
-coverage deciding which cases to keep. New cases are saved to the corpus, which `make trust` starts from.
+coverage deciding which cases to keep. New cases are saved to the corpus, which `make faults` starts from.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ MAX_CASE_BYTES = 200_000
 def main() -> int:
     """Fuzz the named targets and return the exit code."""
     argument_parser = argparse.ArgumentParser(prog="python -m tests.fuzz.guided")
-    argument_parser.add_argument("parser", nargs="+", help="fuzz target names, as reported by `make trust`")
+    argument_parser.add_argument("parser", nargs="+", help="fuzz target names, as reported by `make faults`")
     argument_parser.add_argument("--seconds", type=int, default=60, help="time per target")
     argument_parser.add_argument("--folder", type=Path, help=argparse.SUPPRESS)
     args = argument_parser.parse_args()
     if find_spec("atheris") is None:
-        sys.stderr.write("atheris is not installed: pip install '.[fuzz]'. `make trust` can fuzz without it.\n")
+        sys.stderr.write("atheris is not installed: pip install '.[fuzz]'. `make faults` can fuzz without it.\n")
         return 2
     if args.folder is not None:
         _run_atheris(args.parser[0], args.folder, args.seconds)

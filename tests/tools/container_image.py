@@ -1,4 +1,4 @@
-"""Build the container image on a minimal Debian base and smoke-test it (`make try-image`).
+"""Build the container image on a minimal Debian base and smoke-test it (`make test-image`).
 
 Takes a few minutes. Needs root, debootstrap and buildah, but no image registry: the base is bootstrapped from Debian
 packages unless `--base IMAGE` is given. All files go into a temporary directory. There is no container engine, so the

@@ -9,6 +9,7 @@ from typing import Any
 import click
 
 from coopnode.cli import output
+from coopnode.cli.commands.vote_output import print_effect, print_poll_status
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
@@ -115,11 +116,6 @@ def propose(
     if as_json:
         output.print_json(response)
         return
-    from coopnode.cli.commands.vote import (
-        print_effect,
-        print_poll_status,  # avoids a circular import
-    )
-
     output.print_line(f"Proposed: {response['title']}")
     print_effect(response)
     if given["rekey"] is not None:

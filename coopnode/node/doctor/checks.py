@@ -23,13 +23,13 @@ from coopnode.protocol.catalog import head
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import StorageError, Transaction
+from coopnode.storage.engines import open_read_only
 from coopnode.storage.integrity import (
     CORRUPTION_ERRORS,
     DeadlineCheck,
     check_structure,
     check_version,
     iter_corrupt_streams,
-    open_read_only,
 )
 
 MIN_FREE_MB = 100

@@ -1,4 +1,4 @@
-"""A short version of `make check-minutes`, including mutant detection."""
+"""A short version of `make faults-consensus`, including mutant detection."""
 
 from __future__ import annotations
 

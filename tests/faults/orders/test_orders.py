@@ -1,4 +1,4 @@
-"""A short version of `make try-orders`, and tests that it detects overselling and lost orders."""
+"""A short version of `make faults-orders`, and tests that it detects overselling and lost orders."""
 
 from __future__ import annotations
 

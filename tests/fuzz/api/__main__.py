@@ -1,4 +1,4 @@
-"""Long API fuzzing run (`make try-api`). Arguments are passed to `schemathesis run`."""
+"""Long API fuzzing run (`make fuzz-api`). Arguments are passed to `schemathesis run`."""
 
 from __future__ import annotations
 

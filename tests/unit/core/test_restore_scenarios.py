@@ -1,4 +1,4 @@
-"""A small sample of the restore and clone scenarios that `make trust` runs in bulk."""
+"""A small sample of the restore and clone scenarios that `make faults` runs in bulk."""
 
 from __future__ import annotations
 

@@ -52,7 +52,7 @@ def test_fault_rates_are_seeded_and_bounded() -> None:
 
 
 def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Regression for seed 36 of `make trust`: a late pong arrived after the node had restarted."""
+    """Regression for seed 36 of `make faults`: a late pong arrived after the node had restarted."""
     parameters = apply_overrides(runner.get_default_parameters("storm"), {"seed": 36, "nodes": 8, "minutes": 0.5})
     assert get_violations(parameters) == []
     monkeypatch.setattr(

@@ -1,0 +1,54 @@
+"""Opens a database with the configured engine, SQLite or PostgreSQL."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from coopnode.storage import database
+from coopnode.storage.database import Transaction, bind_tables, translate_error
+from coopnode.storage.trie.chunk_cache import ChunkCache
+
+
+def open_database(path: Path, url: str = "") -> database.Database:
+    """Open or create the SQLite database at *path*, or the PostgreSQL database at *url*. Raises StorageError."""
+    try:
+        if url:
+            from coopnode.storage.postgres.database import PostgresDatabase
+
+            return PostgresDatabase(path, url)
+        return database.Database(path)
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
+
+
+@contextmanager
+def open_read_only(path: Path, url: str = "", *, ignore_schema_errors: bool = False) -> Iterator[Transaction]:
+    """Open a database read-only, even if it is in use. With *url*, open the PostgreSQL database instead.
+
+    *ignore_schema_errors* skips tables whose schema is corrupt. Raises StorageError.
+    """
+    if url:
+        from coopnode.storage.postgres import database as postgres_database
+
+        with postgres_database.open_read_only(url) as tx:
+            yield tx
+        return
+    # SQLite would try to create a WAL file. In a read-only directory nothing can change, so open it as immutable.
+    uri_options = "" if os.access(path.parent, os.W_OK) else "&immutable=1"
+    try:
+        connection = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro{uri_options}", uri=True, isolation_level=None)
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
+    try:
+        if ignore_schema_errors:
+            connection.execute("PRAGMA writable_schema = ON")  # The connection is still read-only.
+        connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
+        yield bind_tables(connection, ChunkCache())
+    except sqlite3.Error as error:
+        raise translate_error(error, path) from error
+    finally:
+        connection.close()

@@ -1,0 +1,193 @@
+"""Architecture rules that the import contracts in setup.cfg cannot express."""
+
+from __future__ import annotations
+
+import ast
+import graphlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import grimp
+import pytest
+
+from tests.conftest import FAST_PATHS, SLOW_PATHS
+from tests.tools.dependencies import read_requirements
+
+ROOT = Path(__file__).resolve().parents[1]
+
+PROTOCOL_IMPORTS = {
+    "coopnode",
+    "cryptography",
+    "msgpack",
+    "__future__",
+    "base64",
+    "binascii",
+    "bisect",
+    "collections",
+    "dataclasses",
+    "enum",
+    "functools",
+    "hashlib",
+    "heapq",
+    "itertools",
+    "math",
+    "typing",
+    "zlib",
+}
+IMPURE_BUILTINS = {"open", "print", "input", "exec", "eval", "__import__", "breakpoint", "id", "hash"}
+OPTIONAL_OR_INDIRECT_LIBRARIES = {"markupsafe", "ortools", "pg8000", "yarl"}
+IMPORT_NAMES = {"pillow": "PIL", "opening-hours-py": "opening_hours", "markdown-it-py": "markdown_it"}
+SQL = re.compile(
+    r"\b(SELECT\s.+\sFROM|INSERT\s+(OR\s+\w+\s+)?INTO|UPDATE\s+\w+\s+SET|DELETE\s+FROM|CREATE\s+(TABLE|INDEX))\b", re.S
+)
+CLOCK_CALL = re.compile(r"\b(date|datetime)\.(now|utcnow|today)$")
+
+
+@dataclass(frozen=True)
+class SourceModule:
+    """What a source file imports, calls and contains, with line numbers."""
+
+    path: str
+    docstring: str
+    imports: list[tuple[int, str]]
+    """Top-level package names. A relative import appears as "."."""
+    calls: list[tuple[int, str]]
+    strings: list[tuple[int, str]]
+
+    def is_in(self, package: str) -> bool:
+        return self.path.startswith(f"coopnode/{package}/")
+
+
+def parse_module(path: Path) -> SourceModule:
+    tree = ast.parse(path.read_text("utf-8"))
+    module = SourceModule(path.relative_to(ROOT).as_posix(), ast.get_docstring(tree) or "", [], [], [])
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            module.imports.extend((node.lineno, alias.name.partition(".")[0]) for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            module.imports.append((node.lineno, "." if node.level else (node.module or "").partition(".")[0]))
+        elif isinstance(node, ast.Call):
+            module.calls.append((node.lineno, ast.unparse(node.func)))
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str):
+            module.strings.append((node.lineno, node.value))
+    return module
+
+
+@pytest.fixture(scope="module")
+def modules() -> list[SourceModule]:
+    return [parse_module(path) for path in sorted((ROOT / "coopnode").rglob("*.py"))]
+
+
+def find_violations(modules: Iterator[SourceModule], field: str, is_forbidden: Callable[[str], object]) -> list[str]:
+    return [
+        f"{module.path}:{line}: {text[:60]}"
+        for module in modules
+        for line, text in getattr(module, field)
+        if is_forbidden(text)
+    ]
+
+
+def test_protocol_imports_only_pure_modules(modules: list[SourceModule]) -> None:
+    protocol = (module for module in modules if module.is_in("protocol"))
+    assert find_violations(protocol, "imports", lambda name: name not in PROTOCOL_IMPORTS) == []
+
+
+def test_protocol_calls_no_impure_builtins(modules: list[SourceModule]) -> None:
+    protocol = (module for module in modules if module.is_in("protocol"))
+    assert find_violations(protocol, "calls", lambda name: name in IMPURE_BUILTINS) == []
+
+
+def test_imports_are_absolute_and_libraries_are_declared(modules: list[SourceModule]) -> None:
+    declared = {IMPORT_NAMES.get(name, name.replace("-", "_")) for name in read_requirements()}
+    allowed = {"coopnode", *sys.stdlib_module_names, *declared, *OPTIONAL_OR_INDIRECT_LIBRARIES}
+    assert find_violations(iter(modules), "imports", lambda name: name not in allowed) == []
+
+
+def test_sql_is_only_in_storage(modules: list[SourceModule]) -> None:
+    others = (module for module in modules if not module.is_in("storage"))
+    assert find_violations(others, "strings", SQL.search) == []
+
+
+def test_only_the_cli_prints(modules: list[SourceModule]) -> None:
+    others = (module for module in modules if not module.is_in("cli"))
+    assert find_violations(others, "calls", lambda name: name in ("print", "click.echo", "sys.stdout.write")) == []
+
+
+def test_time_comes_from_the_environment(modules: list[SourceModule]) -> None:
+    assert find_violations(iter(modules), "calls", CLOCK_CALL.search) == []
+
+
+def test_every_module_has_a_docstring(modules: list[SourceModule]) -> None:
+    assert [module.path for module in modules if not module.docstring] == []
+
+
+def test_no_import_cycles() -> None:
+    """Imports inside functions count; imports for type annotations do not."""
+    graph = grimp.build_graph("coopnode", exclude_type_checking_imports=True, cache_dir=None)
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    graphlib.TopologicalSorter(imports).prepare()  # Raises CycleError, which lists the cycle.
+
+
+def test_slow_and_fast_paths_exist() -> None:
+    assert [name for name in (*SLOW_PATHS, *FAST_PATHS) if not (ROOT / "tests" / name).exists()] == []
+
+
+SKIPPING_TESTS = """
+import pytest
+
+def test_runs():
+    pass
+
+def test_needs_more():
+    pytest.skip("no browser here")
+
+@pytest.mark.skip(reason="shared: not there")
+def test_needs_shared():
+    pass
+
+@pytest.mark.skip(reason="kernel: no namespaces for you")
+def test_needs_rights():
+    pass
+
+@pytest.mark.xfail(strict=True)
+def test_known():
+    assert False
+"""
+
+
+@pytest.mark.parametrize(
+    ("required", "summary"),
+    [("0", "1 passed, 3 skipped, 1 xfailed"), ("1", "1 failed, 1 passed, 2 skipped, 1 xfailed")],
+)
+def test_require_all_turns_skips_into_failures(tmp_path: Path, required: str, summary: str) -> None:
+    directory = tmp_path / "main" / "tests"
+    directory.mkdir(parents=True)
+    shutil.copy(ROOT / "tests" / "conftest.py", directory)
+    (directory / "test_skips.py").write_text(SKIPPING_TESTS, "utf-8")
+    (directory / "pytest.ini").write_text("[pytest]\nasyncio_default_fixture_loop_scope = function\n", "utf-8")
+    result = subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "-p",
+            "no:cacheprovider",
+            "-p",
+            "no:xdist",
+            "-p",
+            "no:schemathesis",
+            str(directory),
+        ],
+        env={**os.environ, "REQUIRE_ALL": required},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert summary in result.stdout.splitlines()[-1]
+    assert ("no browser here" in result.stdout) is (required == "1")
