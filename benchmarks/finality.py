@@ -94,8 +94,8 @@ class FinalitySimulation:
             for teller in self._tellers.values():
                 self._schedule(
                     submitted_ms + arrival[teller.number],
-                    lambda recipient=teller, action_id=action_id: self._submit(recipient, action_id),
-                )  # type: ignore[misc]
+                    lambda recipient=teller, action_id=action_id: self._submit(recipient, action_id),  # type: ignore[misc]
+                )
             while action_id not in self._blocks[self._finalized_id].included:
                 self._now_ms, _, callback = heappop(self._events)
                 callback()

@@ -142,8 +142,8 @@ def benchmark_trie_updates(count: int, changes: int = 1_000) -> Iterator[Benchma
         for start in range(0, count, 16_384):
             batch = order[start : start + 16_384]
             database.write(
-                lambda tables, batch=batch: tables.catalog.apply(  # type: ignore[misc]
-                    tables.catalog.get_or_create_stream(stream), {LISTING: {b"%d" % index: value for index in batch}}
+                lambda tables, batch=batch: tables.catalogs.apply_deltas(  # type: ignore[misc]
+                    tables.catalogs.get_or_create_stream(stream), {LISTING: {b"%d" % index: value for index in batch}}
                 )
             )
 
@@ -154,8 +154,8 @@ def benchmark_trie_updates(count: int, changes: int = 1_000) -> Iterator[Benchma
             }
             started = time.perf_counter()
             database.write(
-                lambda tables, edits=edits: tables.catalog.apply(  # type: ignore[misc]
-                    tables.catalog.get_or_create_stream(stream), {LISTING: edits}
+                lambda tables, edits=edits: tables.catalogs.apply_deltas(  # type: ignore[misc]
+                    tables.catalogs.get_or_create_stream(stream), {LISTING: edits}
                 )
             )
             if attempt:  # Skip the first run, which loads the outline from disk.
@@ -209,7 +209,7 @@ def benchmark_reads(count: int) -> Iterator[BenchmarkResult]:
 
         def get_all() -> None:
             for key in lookup_keys:
-                database.read(lambda tables, key=key: tables.catalog.get(stream, LISTING, key))  # type: ignore[misc]
+                database.read(lambda tables, key=key: tables.catalogs.get(stream, LISTING, key))  # type: ignore[misc]
 
         baseline = measure_bare_select_rate(Path(directory) / "bare.db", rows, lookup_keys)
         params: dict[str, Any] = {"listings": count}

@@ -135,10 +135,15 @@ class NodePair:
 
 def _store_heads(tables: Transaction, signed_heads: list[SignedHead]) -> None:
     """Store the heads and their empty states."""
-    for head in signed_heads:
-        data = head.signed.to_bytes()
+    for signed_head in signed_heads:
+        data = signed_head.signed.to_bytes()
         tables.gossip_items.save(
-            ItemKind.HEAD, get_head_slot(head), head.head_id, head.stream.member_id, data, ENV.now_ms()
+            ItemKind.HEAD,
+            get_head_slot(signed_head),
+            signed_head.head_id,
+            signed_head.stream.member_id,
+            data,
+            ENV.now_ms(),
         )
         tables.catalogs.set_head(tables.catalogs.get_or_create_stream(head.stream), data)
 

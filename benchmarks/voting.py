@@ -66,12 +66,12 @@ class PollSimulation:
                 self.cost.size[_classify_statement(statement)] += len(statement.signed.to_bytes())
             for name in recipients or tuple(self.nodes):
                 core = self.nodes[name].context
-                self.run_timed(name, phase, lambda core=core, items=items: core.write(core.take, items)[1])  # type: ignore[misc]
+                self.run_timed(name, phase, lambda core=core, items=items: core.write(core.ingest_items, items)[1])  # type: ignore[misc]
 
     def run_due_work(self, phase: str) -> None:
         """Let both nodes do any work that is due."""
         for name, node in self.nodes.items():
-            self.run_timed(name, phase, lambda core=node.context: core.write(core.look))  # type: ignore[misc]
+            self.run_timed(name, phase, lambda core=node.context: core.write(core.process_pending))  # type: ignore[misc]
 
     def run_timed(self, name: str, phase: str, action: Callable[[], PostCommit]) -> None:
         """Time an action on one node and forward the statements that it publishes."""
@@ -94,7 +94,7 @@ class PollSimulation:
         lists = [statement for statement in published if statement.kind == BALLOT_LIST]
         if lists:
             ballot_list = ballot_lists.assemble_ballot_lists(lists, [self.teller_id])[self.teller_id]
-            poll_fields = {name: lists[0].fields[name] for name in ("poll", "moment")}
+            poll_fields = {"poll": lists[0].fields["poll"], "count_index": lists[0].fields["moment"]}
             parts = ballot_lists.encode_list_parts(ballot_list.ids, [ballot_list], **poll_fields)
             self.deliver(
                 [self.builder.sign_statement(teller, BALLOT_LIST, **part) for teller in others for part in parts], phase

@@ -146,11 +146,11 @@ async def wait_until_indexed(node: NodeRuntime) -> None:
 
 
 def _get_last_change(tables: Any) -> int:
-    return int(tables.catalog.last_change())
+    return int(tables.catalogs.get_last_change_seq())
 
 
 def _count_listings(tables: Any) -> int:
-    return int(tables.catalog.count(LISTING))
+    return int(tables.catalogs.count_records(LISTING))
 
 
 async def serve_while(core: NodeContext, work: Any) -> None:

@@ -1,7 +1,7 @@
 """Run the fault-injection suites (crashes, disks, restores, attacks, Byzantine nodes) within a time budget.
 
 Usage: `make faults TIME=30m` or `python -m tests.faults [--time 30m] [--only crashes,fuzzing] [--seed 0]`. Writes
-build/trust/report.md and report.json. Exits with 1 if a guarantee is violated.
+build/faults/report.md and report.json. Exits with 1 if a guarantee is violated.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from typing import TextIO
 from tests.faults.registry import SUITES
 from tests.faults.suite import GuaranteeResult, RegisteredSuite, SuiteBudget
 
-REPORT_DIR = Path("build/trust")
+REPORT_DIR = Path("build/faults")
 _SECONDS_PER_UNIT = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
@@ -96,10 +96,10 @@ def _write_report(report: dict[str, tuple[float, list[GuaranteeResult]]], seed: 
     document = {
         "seed": seed,
         "machine": machine,
-        "parts": {
+        "suites": {
             name: {
                 "seconds": round(elapsed_s),
-                "figures": [asdict(check) | {"standing": check.status} for check in checks],
+                "results": [asdict(check) | {"status": check.status} for check in checks],
             }
             for name, (elapsed_s, checks) in report.items()
         },

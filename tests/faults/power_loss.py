@@ -187,9 +187,9 @@ def sweep(directory: Path, seconds: float, seed: int, max_cuts: int, mutation: s
             if trace.name == WORKING and cuts % RESTART_EVERY == 0 and not violations:
                 starts += 1
                 violations = check_in_subprocess(
-                    lambda published=published: workloads.check_after_restart(directory / "life", 2, published),
+                    lambda published=published: workloads.check_after_restart(directory / "life", 2, published),  # type: ignore[misc]
                     directory,
-                )  # type: ignore[misc]
+                )
             failures += [f"cut {cuts} after line {number} of {trace.name}: {violation}" for violation in violations]
     return {"cuts": cuts, "starts": starts, "wrong": failures}
 

@@ -21,7 +21,7 @@ def crashing_suite(_: SuiteBudget) -> list[GuaranteeResult]:
 
 
 @pytest.mark.parametrize(
-    ("parts", "standing", "code"),
+    ("suites", "status", "code"),
     [
         ([make_suite(GuaranteeResult("disks", "0 lost", "0 lost", True))], "held", 0),
         ([make_suite(GuaranteeResult("cuts", "5,000", "469", True, coverage=0.0938))], "held so far, 9.4% tried", 0),
@@ -31,18 +31,18 @@ def crashing_suite(_: SuiteBudget) -> list[GuaranteeResult]:
     ],
 )
 def test_report_shows_status_of_each_guarantee(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, parts: list[RegisteredSuite], standing: str, code: int
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, suites: list[RegisteredSuite], status: str, code: int
 ) -> None:
-    monkeypatch.setattr(__main__, "SUITES", parts)
+    monkeypatch.setattr(__main__, "SUITES", suites)
     out = io.StringIO()
     assert __main__.main(["--time", "1s", "--out", str(tmp_path / "made")], out) == code
-    assert standing in out.getvalue()
+    assert status in out.getvalue()
     report = json.loads((tmp_path / "made" / "report.json").read_text())
-    [result] = report["parts"]["some"]["figures"]
-    assert (result["standing"], result["is_held"]) == (standing, code == 0)
+    [result] = report["suites"]["some"]["results"]
+    assert (result["status"], result["is_held"]) == (status, code == 0)
     markdown = (tmp_path / "made" / "report.md").read_text()
-    assert ("**not held**" if code else standing) in markdown
-    assert all(line in markdown for line in result["seen"])
+    assert ("**not held**" if code else status) in markdown
+    assert all(line in markdown for line in result["failures"])
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("90s", 90), ("30m", 1800), ("8h", 28_800), ("1.5m", 90), ("7", 7)])

@@ -235,7 +235,7 @@ def _format_target(import_format: ImportFormat) -> FuzzTarget:
 
 async def _call_fake_shop(shop: Any, request: FeedRequest) -> FeedResponse:
     client = FeedHttpClient(asyncio.sleep)
-    async with serve_http(shop.answer) as url:
+    async with serve_http(shop.handle) as url:
         response = await client.send_request(replace(request, url=request.url.replace(_SHOP_URL, url)))
         await client.close()
     return response

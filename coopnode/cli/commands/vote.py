@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands.vote_output import SHORT_ID_LENGTH, print_effect, print_poll_status
+from coopnode.cli.commands.vote_output import SHORT_ID_LENGTH, describe_stage, print_effect, print_poll_status
 from coopnode.cli.commands.vote_propose import propose
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
@@ -151,7 +151,7 @@ def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
         output.print_json(response)
         return
     output.print_line(f"You have seconded '{response['title']}'.")
-    output.print_line(_describe_stage(response))
+    output.print_line(describe_stage(response))
 
 
 @vote.command("cast")

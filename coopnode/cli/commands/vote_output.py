@@ -22,7 +22,7 @@ def print_effect(response: dict[str, Any]) -> None:
 
 def print_poll_status(response: dict[str, Any]) -> None:
     """Print a proposal's stage, rule, and final or provisional tally."""
-    output.print_line(_describe_stage(response))
+    output.print_line(describe_stage(response))
     if response["rule"] and response["state"] in ("proposed", "notice", "open"):
         output.print_line(f"Decision class '{response['decision']}': {response['rule']['text']}.")
     final_tally, tally = response["counted"], response["tally"]
@@ -44,7 +44,7 @@ def print_poll_status(response: dict[str, Any]) -> None:
         output.print_line(HIDDEN_RESULTS_NOTE)
 
 
-def _describe_stage(proposal: dict[str, Any]) -> str:
+def describe_stage(proposal: dict[str, Any]) -> str:
     short_id = proposal["id"][:SHORT_ID_LENGTH]
     match proposal["state"]:
         case "proposed":

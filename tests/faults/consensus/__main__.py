@@ -1,6 +1,7 @@
 """Randomized fault injection for consensus safety, liveness and ballot counting.
 
-Run `make faults-consensus` or `python -m tests.faults.consensus [--runs 100000] [--seed 0] [--tellers 4] [--json]`. The first runs
+Run `make faults-consensus` or
+`python -m tests.faults.consensus [--runs 100000] [--seed 0] [--tellers 4] [--json]`. The first runs
 stay within the tolerated number of Byzantine tellers and must not violate any invariant. Then each mutant (too many
 Byzantine tellers, or one rule disabled) must cause a violation. `--trace` prints the events of the single run given by
 `--seed`. Exits with 1 on failure.

@@ -1,6 +1,7 @@
 """Randomized fault injection for orders: shops must agree despite lost messages, crashes and restores.
 
-Run `make faults-orders` or `python -m tests.faults.orders [--steps 100000] [--seed 0]`. A step is one event on real nodes, such
+Run `make faults-orders` or
+`python -m tests.faults.orders [--steps 100000] [--seed 0]`. A step is one event on real nodes, such
 as a purchase, a lost response, a crash or a restore. After a few dozen steps the faults stop and all shops must agree.
 Prints statistics. On a violation, prints the steps that led to it and exits with 1.
 """

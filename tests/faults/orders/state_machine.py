@@ -167,6 +167,6 @@ class OrderFaultMachine(RuleBasedStateMachine):
         self.market.restore(self._get_shop_name(shop))
 
     @invariant()
-    def check_invariants(self) -> None:
+    def check_market(self) -> None:
         if hasattr(self, "market"):
             self.market.check()

@@ -1,6 +1,7 @@
 """Mutation testing of security defenses: each defense's tests must fail when it is disabled.
 
-Run `make mutation-defenses` or `python -m tests.mutation.defenses [--only WORD] [--json FILE] [--workers 2]`. The tests must first pass on an
+Run `make mutation-defenses` or
+`python -m tests.mutation.defenses [--only WORD] [--json FILE] [--workers 2]`. The tests must first pass on an
 unmodified copy of the source tree. A timeout counts as a failure. Exits with 1 if a test still passes with its defense
 disabled.
 """

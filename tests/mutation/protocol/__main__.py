@@ -1,6 +1,7 @@
 """Mutation testing: check that the simulator detects bugs injected into a copy of the source tree.
 
-Run `make mutation-protocol` or `python -m tests.mutation.protocol [--only WORD] [--json FILE] [--workers 2]`. The short scenarios must
+Run `make mutation-protocol` or
+`python -m tests.mutation.protocol [--only WORD] [--json FILE] [--workers 2]`. The short scenarios must
 first pass on unmodified code. A mutant is *caught* if a run violates an invariant or a simulated node raises. Other
 failures (*crashed*) and timeouts (*stuck*) do not count as caught. Exits with 1 if a required mutant is missed or fewer
 than 90% are caught.
