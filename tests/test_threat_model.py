@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 TESTS_DIR = Path(__file__).parent
-THREAT_MODEL = (TESTS_DIR.parent / "docs" / "threats.md").read_text("utf-8")
+THREAT_MODEL = (TESTS_DIR.parent / "docs" / "concepts" / "threat-model.md").read_text("utf-8")
 CITED_TESTS = sorted(set(re.findall(r"`([\w/]+\.py)::(\w+)`", THREAT_MODEL)))
 
 
@@ -18,8 +18,8 @@ def test_cited_test_exists(file: str, name: str) -> None:
 
 
 def test_every_threat_cites_a_test_and_every_section_lists_gaps() -> None:
-    rows = [line for line in THREAT_MODEL.splitlines() if line.startswith("| ") and not line.startswith("| threat |")]
+    rows = [line for line in THREAT_MODEL.splitlines() if line.startswith("| ") and not line.startswith("| Threat |")]
     assert len(rows) > 40
     assert [row for row in rows if "::test_" not in row] == []
     sections = THREAT_MODEL.split("\n## ")[2:]  # the first section describes the attackers
-    assert [section.partition("\n")[0] for section in sections if "\n**Not done:** " not in section] == []
+    assert [section.partition("\n")[0] for section in sections if "\n**Limitations:** " not in section] == []

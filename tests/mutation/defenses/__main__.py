@@ -23,7 +23,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.mutation.defenses.mutants import DEFENCES, Defence
+from tests.mutation.defenses.mutants import DEFENSE_MUTANTS, DefenseMutant
 
 ROOT = Path(__file__).resolve().parents[3]
 IGNORED_FILES = shutil.ignore_patterns(
@@ -37,7 +37,7 @@ _FAILED = re.compile(r"^(?:FAILED|ERROR) tests/(\S+?::\w+)", re.M)
 class DefenseResult:
     """The test results with one defense disabled."""
 
-    defense: Defence
+    defense: DefenseMutant
     still_passing: tuple[str, ...]
     """Tests that pass even though the defense is disabled."""
     seconds: float
@@ -46,7 +46,7 @@ class DefenseResult:
 @contextlib.contextmanager
 def copy_source_tree() -> Iterator[Path]:
     """Yield a temporary copy of the source tree, with a link to the shared vectors if they exist."""
-    with tempfile.TemporaryDirectory(prefix="coopnode-twin-") as name:
+    with tempfile.TemporaryDirectory(prefix="coopnode-defense-") as name:
         directory = Path(name, "tree")
         shutil.copytree(ROOT, directory, ignore=IGNORED_FILES)
         if (ROOT.parent / "shared").exists():
@@ -77,13 +77,13 @@ def run_tests(directory: Path, tests: Iterable[str], timeout_s: float = TIMEOUT_
     return set(_FAILED.findall(output))
 
 
-def run_without_defense(directory: Path, defense: Defence) -> DefenseResult:
+def run_without_defense(directory: Path, defense: DefenseMutant) -> DefenseResult:
     """Disable one defense in `directory`, run its tests and restore the source."""
     started_s = time.monotonic()
     path = directory / defense.path
     source = path.read_text("utf-8")
-    assert source.count(defense.text) == 1, f"{defense.path}: the source line has changed; update the mutant"
-    path.write_text(source.replace(defense.text, defense.off), "utf-8")
+    assert source.count(defense.original) == 1, f"{defense.path}: the source line has changed; update the mutant"
+    path.write_text(source.replace(defense.original, defense.replacement), "utf-8")
     try:
         failures = run_tests(directory, defense.tests)
     finally:
@@ -102,7 +102,9 @@ def main(args: Sequence[str] | None = None) -> int:
     parser.add_argument("--workers", type=int, default=2)
     options = parser.parse_args(args)
     selected = [
-        item for item in DEFENCES if options.only in item.path or any(options.only in test for test in item.tests)
+        item
+        for item in DEFENSE_MUTANTS
+        if options.only in item.path or any(options.only in test for test in item.tests)
     ]
     tests = sorted({test for item in selected for test in item.tests})
     started_s = time.monotonic()
@@ -113,12 +115,12 @@ def main(args: Sequence[str] | None = None) -> int:
             print("The tests fail on unmodified code:", *sorted(baseline_failures or ["Timed out."]), sep="\n")
             return 1
 
-        def run_batch(directory: Path, defenses: Sequence[Defence]) -> list[DefenseResult]:
+        def run_batch(directory: Path, defenses: Sequence[DefenseMutant]) -> list[DefenseResult]:
             batch_results = []
             for defense in defenses:
                 batch_results.append(result := run_without_defense(directory, defense))
                 status = "noticed" if not result.still_passing else f"NOT DETECTED by {', '.join(result.still_passing)}"
-                print(f"{result.seconds:5.1f} s  {defense.path}: {defense.text.strip()[:60]}  {status}", flush=True)
+                print(f"{result.seconds:5.1f} s  {defense.path}: {defense.original.strip()[:60]}  {status}", flush=True)
             return batch_results
 
         with ThreadPoolExecutor(options.workers) as pool:

@@ -1,7 +1,7 @@
-"""Defences of docs/threats.md, each switched off by one change of the code: then the tests named beside it must fail.
+"""Edits that each disable one defense of docs/concepts/threat-model.md, with the tests that must then fail.
 
-Only data. Each is a text that occurs once in a file, and what takes its place. Whoever changes such a line sees
-`test_switched` fail, and names the new one. Tests that try both by themselves, with a defence and without, need none.
+`test_mutants.py` fails when the source no longer contains a mutant's `original` text; update the mutant then. Tests
+that run both with and without their defense need no mutant.
 """
 
 from __future__ import annotations
@@ -10,708 +10,733 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
-class Defence:
-    """One line without which attacks succeed. *tests* are written as in docs/threats.md."""
+class DefenseMutant:
+    """Replaces `original`, which occurs exactly once in the file at `path`."""
 
     path: str
-    text: str
-    off: str
+    original: str
+    replacement: str
     tests: tuple[str, ...]
+    """Test IDs relative to tests/, as cited in the threat model."""
 
 
-def _in(path: str, folder: str, *rows: tuple[str, str, str]) -> list[Defence]:
-    """Each row: the text, what takes its place, and the tests, which lie in *folder*."""
-    return [Defence(path, text, off, tuple(f"{folder}{one}" for one in tests.split())) for text, off, tests in rows]
+def _in_file(path: str, *rows: tuple[str, ...]) -> list[DefenseMutant]:
+    """Build mutants from rows of the original text, the replacement and one or more test IDs."""
+    return [DefenseMutant(path, original, replacement, tuple(tests)) for original, replacement, *tests in rows]
 
 
-DEFENCES: tuple[Defence, ...] = (
-    # ── what takes more than its share ──
-    *_in(
-        "coopnode/goal_rooms/scenarios.py",
-        "unit/goal_rooms/test_operations.py::",
-        ("round(float(value), places)", "round(value, places)", "test_no_formula_rounds_for_ever"),
-    ),
-    *_in(
-        "coopnode/catalog/search/stock_bitmap.py",
-        "unit/catalog/search/test_stock_bitmap.py::",
+DEFENSE_MUTANTS: tuple[DefenseMutant, ...] = (
+    *_in_file(
+        "coopnode/catalog/member_names.py",
         (
-            "{**self._racks.get(seller, {}), member_id: rack}",
-            "{member_id: rack}",
-            "test_a_member_whose_id_begins_like_anothers_takes_none_of_its_goods_out",
+            "        is_ambiguous = self._skeleton_counts[get_name_skeleton(name)] > (member_id in "
+            "self._state.members)",
+            "        is_ambiguous = False",
+            "unit/governance/test_member_names.py::test_identical_names_are_shown_with_id_prefix",
         ),
     ),
-    *_in(
-        "coopnode/inventory/importers/archives.py",
-        "unit/inventory/importers/test_archives.py::",
-        ("part.compress_type not in _BY_BLOCKS", "False", "test_what_cannot_be_unpacked_block_by_block_is_refused"),
-    ),
-    *_in(
-        "coopnode/catalog/search/query_parser.py",
-        "unit/catalog/search/test_index.py::",
-        ('.encode("utf-8", "replace").decode()', "", "test_any_text_gives_an_answer"),
-        ("[:MAX_QUERY_CHARS]", "", "test_only_the_beginning_of_a_long_question_counts"),
-        ("range(MAX_CHUNKS)", "range(500)", "test_only_the_beginning_of_a_long_question_counts"),
-    ),
-    *_in(
+    *_in_file(
         "coopnode/catalog/search/query_builder.py",
-        "unit/catalog/search/test_index.py::",
-        ("[: words.MAX_CHUNKS]", "", "test_only_the_beginning_of_a_long_question_counts"),
         (
-            "        if not chunks:",
-            "        if wish.text:\n"
-            "            return Question((), (), (tantivy.Index(self.schema).parse_query_lenient(wish.text)[0],))\n"
-            "        if not chunks:",
-            "test_the_language_of_the_engine_is_words",
-        ),
-    ),
-    *_in(
-        "coopnode/web/middleware/connection_limits.py",
-        "unit/web/middleware/test_connection_limits.py::",
-        ("if is_near(address):", "if False:", "test_a_proxy_that_nobody_has_named_is_heard"),
-    ),
-    *_in(
-        "coopnode/web/middleware/fair_queue.py",
-        "unit/web/middleware/test_fair_queue.py::",
-        (
-            "if hdrs.UPGRADE in request.headers:",
-            "if False:",
-            "test_websockets_that_say_nothing_do_not_stand_before_pages",
-        ),
-    ),
-    *_in(
-        "coopnode/goal_rooms/service.py",
-        "unit/goal_rooms/test_handlers.py::",
-        (" or changes >= MAX_OWN_CHANGES", "", "test_changes_count_and_not_entries_alone"),
-    ),
-    *_in(
-        "coopnode/goal_rooms/admission.py",
-        "unit/goal_rooms/test_handlers.py::",
-        ("_effort(box, sender) >= MAX_EFFORT", "False", "test_who_rests_on_old_entries_keeps_others_busy_for_so_long"),
-    ),
-    *_in(
-        "coopnode/protocol/goal_rooms/reducer.py",
-        "unit/protocol/goal_rooms/test_reducer.py::",
-        ("len(room.people) >= MAX_ROOM_EVER", "False", "test_a_room_has_room_for_500_people_in_its_life"),
-        (">= MAX_MEMBER_THINGS", "< 0", "test_a_member_adds_2000_things_and_leaves_room_for_others"),
-    ),
-    *_in(
-        "coopnode/web/middleware/rate_limit.py",
-        "e2e/test_reverse_proxy.py::",
-        ("while said and speaks_for_others(asks, proxies):", "while False:", "test_a_stranger_cannot_speak_for_others"),
-    ),
-    # ── members who cheat ──
-    *_in(
-        "coopnode/core/rollback_reports.py",
-        "unit/core/test_rollback_reports.py::",
-        ("meta.set_int(PROVED, now_ms)", "pass", "test_a_member_that_was_right_is_believed_again"),
-    ),
-    *_in(
-        "coopnode/protocol/catalog/countersignatures.py",
-        "unit/governance/test_countersignatures.py::",
-        ("if len(heard) < LEAST:", "if True:", "test_who_was_treasurer_can_neither_add_nor_remove_anything"),
-    ),
-    *_in(
-        "coopnode/protocol/treasury/accounts.py",
-        "unit/protocol/treasury/test_accounts.py::",
-        ("max(0, one.shares_fee_minor -", "max(0, 0 -", "test_a_sale_that_two_call_a_share_owes_its_fee"),
-    ),
-    *_in(
-        "coopnode/treasury/journal_export.py",
-        "unit/treasury/test_reports.py::",
-        ("guarded(name_of(one))", "name_of(one)", "test_a_table_runs_no_formula"),
-    ),
-    # ── stolen keys in goal rooms ──
-    *_in(
-        "coopnode/goal_rooms/key_rotation.py",
-        "unit/goal_rooms/test_key_rotation.py::",
-        (
-            "if not number or not box.may_write:",
-            "if True:",
-            "test_a_stolen_key_is_worth_nothing_in_a_room_once_it_is_changed",
-        ),
-    ),
-    *_in(
-        "coopnode/protocol/goal_rooms/exclusions.py",
-        "unit/protocol/goal_rooms/test_exclusions.py::",
-        (
-            "self._without_barred(member_id, number, mine[number])",
-            "mine[number]",
-            "test_a_thief_who_says_that_the_key_is_new_takes_nothing_away",
-        ),
-    ),
-    *_in(
-        "coopnode/protocol/goal_rooms/entry.py",
-        "protocol/",
-        (
-            "self.epoch // REKEYED_EPOCHS",
-            "self.epoch",
-            "test_barring.py::test_no_key_is_new_in_an_epoch_of_the_old_one",
+            "[: tokenizer.MAX_QUERY_TOKENS]",
+            "",
+            "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used",
         ),
         (
-            "entry.key_number > identity.current.epoch // REKEYED_EPOCHS",
-            "False",
-            "test_entry.py::test_nobody_signs_in_an_epoch_that_the_next_key_would_not_reach",
+            "        if not tokens:",
+            "        if search.text:\n"
+            "            return CompiledQuery((), (), "
+            "(tantivy.Index(self.schema).parse_query_lenient(search.text)[0],))\n"
+            "        if not tokens:",
+            "unit/catalog/search/test_index.py::test_tantivy_query_syntax_is_not_interpreted",
         ),
     ),
-    # ── packages ──
-    *_in(
-        "requirements.lock",
-        "test_dependencies.py::",
-        ("\nclick==", "\nanything==1.0 \\\nclick==", "test_every_package_is_fixed_by_its_hashes"),
-    ),
-    *_in(
-        "docs/development/decisions.md",
-        "test_docs.py::",
-        ("above click | BSD-3-Clause |", "above click | |", "test_every_dependency_has_its_reason_and_license"),
-    ),
-    # ── data that is not what it seems ──
-    *_in(
-        "coopnode/protocol/crypto/signing.py",
-        "unit/protocol/crypto/test_signing.py::",
+    *_in_file(
+        "coopnode/catalog/search/query_parser.py",
         (
-            'return b"coopnode/" + what.encode() + b"/v1\\0" + coop_id + body',
-            "return body",
-            "test_a_signature_cannot_be_moved_to_another_kind_or_coop",
+            '.encode("utf-8", "replace").decode()',
+            "",
+            "unit/catalog/search/test_index.py::test_arbitrary_text_returns_valid_result",
+        ),
+        ("[:MAX_QUERY_CHARS]", "", "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used"),
+        (
+            "range(MAX_QUERY_TOKENS)",
+            "range(500)",
+            "unit/catalog/search/test_index.py::test_only_start_of_long_query_is_used",
         ),
     ),
-    *_in(
-        "coopnode/protocol/crypto/keys.py",
-        "protocol/",
+    *_in_file(
+        "coopnode/catalog/search/stock_bitmap.py",
         (
-            "    if y in LOW_ORDER_Y:",
-            "    if False:",
-            "test_keys.py::test_every_published_vector_gets_the_strict_verdict",
-        ),
-        (
-            "        key.verify(signature, message)",
-            "        pass",
-            "test_decoders.py::test_what_is_signed_or_hashed_is_refused_after_any_change_of_one_byte",
+            "{**self._stock_sets.get(seller_bits, {}), member_id: stock_set}",
+            "{member_id: stock_set}",
+            "unit/catalog/search/test_stock_bitmap.py::test_member_with_similar_id_cannot_clear_other_stock",
         ),
     ),
-    *_in(
-        "coopnode/protocol/crypto/identity.py",
-        "unit/protocol/crypto/test_identity.py::",
+    *_in_file(
+        "coopnode/cli/output.py",
         (
-            "        signing.verify(signed, what, coop_id, self.key_for_epoch(epoch))",
-            "        signing.verify(signed, what, coop_id, self.current.key)",
-            "test_a_stolen_old_key_cannot_pass_its_epoch_nor_a_new_one_rewrite_the_past",
-        ),
-        (
-            "        if self.frozen and epoch > self.current.epoch:",
-            "        if False:",
-            "test_a_frozen_identity_signs_up_to_the_fork_and_not_beyond_until_a_page_settles_it",
+            "    return REPLACEMENT if char in _BIDI_CONTROLS or unicodedata.category(char) in "
+            "_UNSAFE_CATEGORIES else char",
+            "    return char",
+            "unit/cli/test_output.py::test_unsafe_characters_are_replaced",
         ),
     ),
-    *_in(
-        "coopnode/protocol/crypto/identity.py",
-        "node/",
-        (
-            "        signing.verify(signed, what, coop_id, self.key_for_epoch(epoch))",
-            "        return",
-            "simulator/test_scenarios.py::test_no_kind_of_liar_gets_anything_forged_in_or_anything_true_out",
-        ),
-        (
-            "        return 0\n",
-            "        return 1\n",
-            "test_keystore.py::test_the_paper_wins_against_a_thief_with_the_rotation_key",
-        ),
-        (
-            "    return [one for one in path if one.prev == before.statement_id and one.epoch > before.epoch]",
-            "    return []",
-            "test_regaining.py::test_who_has_lost_all_keys_is_the_same_member_again_by_vote",
-        ),
-    ),
-    *_in(
-        "coopnode/protocol/p2p/session.py",
-        "unit/protocol/p2p/test_session.py::",
-        (
-            "[listener.member_id, listener.instance, listener.nonce]",
-            "[listener.member_id, listener.instance]",
-            "test_a_proof_cannot_be_replayed_into_another_session",
-        ),
-        ("                speaker.value,\n", '                "both",\n', "test_a_proof_cannot_be_reflected"),
-        (
-            "            if now_ms >= self._deadline_ms:",
-            "            if False:",
-            "test_a_handshake_that_takes_too_long_is_given_up",
-        ),
-        (
-            "            return self._deadline_ms\n",
-            "            return self._deadline_ms + self._heard_ms\n",
-            "test_hearing_something_does_not_prolong_the_handshake",
-        ),
-        ("        if now_ms >= self._heard_ms + SILENT_MS:", "        if False:", "test_a_silent_peer_is_given_up"),
-    ),
-    *_in(
-        "coopnode/protocol/catalog/head.py",
-        "",
-        (
-            "    if new.version == current.version and new.head_id != current.head_id:",
-            "    if False:",
-            "unit/protocol/catalog/test_head.py::test_two_heads_of_one_version_are_equivocation_and_the_lower_id_holds",
-        ),
-        (
-            "    if ahead_ms > MAX_AHEAD_MS:",
-            "    if False:",
-            "unit/protocol/catalog/test_head.py::test_a_head_may_be_five_minutes_ahead_and_no_more "
-            "unit/core/ingest/test_pipeline.py::test_a_head_from_the_future_waits_until_its_time_has_come",
-        ),
-        (
-            "    return Version(current.epoch, max(now_us, current.rev + 1))",
-            "    return Version(current.epoch, now_us)",
-            "unit/core/test_publisher.py::test_revs_rise_when_the_clock_stands_still_or_goes_back",
-        ),
-    ),
-    *_in(
-        "coopnode/protocol/p2p/pull.py",
-        "unit/p2p/test_service.py::",
-        (
-            "        if summary.hash != expected.hash:",
-            "        if False:",
-            "test_wrong_records_end_the_session_and_nothing_of_them_is_kept",
-        ),
-    ),
-    *_in(
-        "coopnode/core/ingest/pipeline.py",
-        "unit/core/ingest/test_pipeline.py::",
-        (
-            "            heads.check_replaces(head, current)",
-            "            pass",
-            "test_a_head_is_accepted_once_then_known_and_an_older_one_is_answered_with_it",
-        ),
-    ),
-    *_in(
-        "coopnode/p2p/query_forwarding.py",
-        "unit/p2p/test_query_forwarding.py::",
-        (
-            "            stock = stocks.get((row.head.head_id, records.stock_key(sku)))",
-            "            stock = next(iter(stocks.values()), None)",
-            "test_a_stock_cannot_be_kept_back_or_put_beside_an_older_price",
-        ),
-    ),
-    *_in(
-        "coopnode/p2p/duplicate_nodes.py",
-        "unit/p2p/test_service.py::",
-        (" | lives.known(tables.meta, lives.TWINS)", "", "test_a_twin_that_is_shown_again_does_not_undo_a_takeover"),
-        (
-            "twins.instance_shown(told.proof, core.need_membership().coop_id, core.keys.identity)",
-            "told.instance",
-            "test_nobody_stops_a_node_by_saying_that_it_has_a_twin",
-        ),
-    ),
-    *_in(
-        "coopnode/core/publisher.py",
-        "unit/core/test_publisher.py::",
-        (
-            "        if before is not None and before.version.rev > now_us + MAX_AHEAD_MS * 1000:",
-            "        if False:",
-            "test_a_clock_that_had_run_ahead_goes_on_at_the_next_epoch",
-        ),
-        (
-            "        elif self.phase is Phase.WAITING:\n            self.phase = Phase.BEHIND",
-            "        elif False:\n            self.phase = Phase.BEHIND",
-            "test_a_restored_database_takes_back_what_the_others_know",
-        ),
-        (
-            "        if self.phase is Phase.READY:\n            self.halt(",
-            "        if False:\n            self.halt(",
-            "test_twins_halt_each_other_and_one_takes_over",
-        ),
-    ),
-    # ── bombs ──
-    *_in(
-        "coopnode/protocol/encoding.py",
-        "unit/protocol/test_encoding.py::",
-        (
-            "    if len(raw) > max_bytes:",
-            "    if False:",
-            "test_a_bomb_is_refused_without_unpacking_it test_a_body_is_unpacked_up_to_its_bound_and_not_beyond",
-        ),
-    ),
-    *_in(
-        "coopnode/p2p/sync/deltas.py",
-        "unit/p2p/sync/test_scheduler.py::",
-        (
-            "        left -= len(bodies[name])",
-            "        pass",
-            "test_operations_that_unpack_to_too_much_fill_no_memory",
-        ),
-    ),
-    *_in(
+    *_in_file(
         "coopnode/common/images.py",
-        "unit/common/test_images.py::",
         (
-            '            if opened.width * opened.height > MAX_PIXELS.get(kind or "", 0):',
+            '            if image.width * image.height > MAX_PIXELS.get(image_format or "", 0):',
             "            if False:",
-            "test_a_small_file_cannot_fill_the_memory",
+            "unit/common/test_images.py::test_decompression_bomb_is_rejected",
         ),
         (
-            '            if kind == "JPEG" and data.count(_SCAN) > MAX_SCANS:',
+            '            if image_format == "JPEG" and data.count(_JPEG_SCAN_MARKER) > MAX_JPEG_SCANS:',
             "            if False:",
-            "test_an_image_that_is_drawn_over_and_over_is_refused",
+            "unit/common/test_images.py::test_jpeg_with_too_many_scans_is_rejected",
         ),
         (
-            '        plain.save(written, "WEBP", quality=_QUALITY)',
-            '        plain.save(written, "WEBP", quality=_QUALITY, exif=opened.info.get("exif", b""))',
-            "test_nothing_hidden_in_a_file_goes_further",
+            '        flattened.save(output, "WEBP", quality=_WEBP_QUALITY)',
+            '        flattened.save(output, "WEBP", quality=_WEBP_QUALITY, exif=image.info.get("exif", b""))',
+            "unit/common/test_images.py::test_metadata_is_stripped_and_orientation_applied",
         ),
-        ("    except Exception as error:", "    except KeyError as error:", "test_what_is_no_image_is_refused"),
-    ),
-    *_in(
-        "coopnode/p2p/image_fetcher.py",
-        "unit/common/test_images.py::",
         (
-            "        self._failed_ms[member_id, name] = self._home.core.world.steady_ms()",
-            "        pass",
-            "test_what_is_no_image_is_not_fetched_again_and_again",
+            "    except Exception as error:",
+            "    except KeyError as error:",
+            "unit/common/test_images.py::test_non_image_is_rejected",
         ),
     ),
-    *_in(
-        "coopnode/storage/image_store.py",
-        "unit/inventory/test_image_store.py::",
-        ("        if over <= 0:", "        if True:", "test_of_one_hour_only_as_much_goes_as_has_to"),
+    *_in_file(
+        "coopnode/common/logging.py",
+        (
+            "    if text.isprintable():",
+            "    if True:",
+            "unit/common/test_logging.py::test_control_characters_cannot_inject_lines_or_escapes",
+        ),
     ),
-    *_in(
+    *_in_file(
+        "coopnode/core/ingest/pipeline.py",
+        (
+            "            catalog_head.check_head_supersedes(head, current)",
+            "            pass",
+            "unit/core/ingest/test_pipeline.py::test_head_is_accepted_once_and_stale_head_returns_newer",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/keystore.py",
+        (
+            "ARGON2_PASSES = 3",
+            "ARGON2_PASSES = 1",
+            "unit/core/test_keystore.py::test_encrypted_file_uses_full_strength_argon2",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/publisher.py",
+        (
+            "        if previous is not None and previous.version.rev > now_us + MAX_CLOCK_SKEW_MS * 1000:",
+            "        if False:",
+            "unit/core/test_publisher.py::test_correcting_a_fast_clock_starts_new_epoch",
+        ),
+        (
+            "        elif self.phase is PublisherPhase.WAITING:\n            self.phase = PublisherPhase.BEHIND",
+            "        elif False:\n            self.phase = PublisherPhase.BEHIND",
+            "unit/core/test_publisher.py::test_restored_database_recovers_state_from_peers",
+        ),
+        (
+            "        if self.phase is PublisherPhase.READY:\n            self.halt(",
+            "        if False:\n            self.halt(",
+            "unit/core/test_publisher.py::test_duplicate_nodes_halt_until_one_takes_over",
+        ),
+    ),
+    *_in_file(
+        "coopnode/core/rollback_reports.py",
+        (
+            "meta.set_int(LOSS_CONFIRMED_KEY, now_ms)",
+            "pass",
+            "unit/core/test_rollback_reports.py::test_confirmed_reporter_is_trusted_again",
+        ),
+    ),
+    *_in_file(
+        "coopnode/goal_rooms/admission.py",
+        (
+            "_get_work_used(mailbox, sender) >= MAX_WORK_PER_HOUR",
+            "False",
+            "unit/goal_rooms/test_handlers.py::test_entries_with_old_parents_are_rate_limited",
+        ),
+    ),
+    *_in_file(
+        "coopnode/goal_rooms/key_rotation.py",
+        (
+            "if not key_number or not mailbox.can_send:",
+            "if True:",
+            "unit/goal_rooms/test_key_rotation.py::test_entry_signed_with_rotated_key_is_rejected",
+        ),
+    ),
+    *_in_file(
         "coopnode/goal_rooms/scenarios.py",
-        "unit/goal_rooms/test_operations.py::",
+        (
+            "round(float(value), places)",
+            "round(value, places)",
+            "unit/goal_rooms/test_operations.py::test_round_with_huge_precision_terminates",
+        ),
         (
             "    if isinstance(value, bool) or not isinstance(value, int | float):",
             "    if False:",
-            "test_a_formula_is_made_of_numbers",
+            "unit/goal_rooms/test_operations.py::test_formulas_accept_only_numbers",
         ),
     ),
-    *_in(
+    *_in_file(
+        "coopnode/goal_rooms/service.py",
+        (
+            " or change_count >= MAX_MEMBER_CHANGES",
+            "",
+            "unit/goal_rooms/test_handlers.py::test_quota_counts_changes_as_well_as_entries",
+        ),
+    ),
+    *_in_file(
         "coopnode/goal_rooms/views.py",
-        "unit/goal_rooms/test_operations.py::",
         (
-            "is_too_much=signs > scenarios.MAX_SIGNS_IN_ALL",
-            "is_too_much=False",
-            "test_whoever_fills_a_room_with_formulas_keeps_nobody_out",
+            "is_over_limit=total_chars > scenarios.MAX_ROOM_FORMULA_CHARS",
+            "is_over_limit=False",
+            "unit/goal_rooms/test_operations.py::test_excess_formulas_do_not_make_the_room_unreadable",
         ),
     ),
-    *_in(
-        "coopnode/p2p/join.py",
-        "unit/p2p/test_join.py::",
+    *_in_file(
+        "coopnode/governance/alerts.py",
         (
-            "    for offset in range(0, len(members), NAMES):",
-            "    for offset in range(0, 1_000_000, NAMES):",
-            "test_a_node_that_has_no_end_of_members_is_asked_for_those_of_the_pages",
+            'effect["what"] != "rekey"',
+            "True",
+            "unit/governance/members/test_key_recovery.py::test_owner_is_warned_of_takeover_and_voids_it_by_rotating",
         ),
     ),
-    # ── floods and slow clients ──
-    *_in(
-        "coopnode/web/middleware/responses.py",
-        "unit/web/middleware/test_responses.py::",
-        ("        if room.wait_ms:", "        if False:", "test_one_caller_cannot_take_the_node_for_itself"),
-    ),
-    *_in(
-        "coopnode/web/middleware/rate_limit.py",
-        "unit/web/middleware/test_rate_limit.py::",
+    *_in_file(
+        "coopnode/inventory/feeds/credentials.py",
         (
-            "    while said and speaks_for_others(asks, proxies):",
-            "    while said:",
-            "test_who_asks test_a_proxy_elsewhere_is_believed_where_its_owner_has_named_it",
-        ),
-        (
-            "self._refused.get(caller, 0) > FREE_REFUSALS)",
-            "False)",
-            "test_who_goes_on_asking_is_known_until_it_has_been_quiet",
+            "    return keystore.encrypt_secret(context.keys, text.encode(), _associated_data(feed), "
+            "context.env.random_bytes)",
+            "    return text.encode()",
+            "unit/inventory/feeds/test_http_client.py::test_credentials_are_encrypted_and_never_shown",
         ),
     ),
-    *_in(
-        "coopnode/web/middleware/tenant_proxy.py",
-        "unit/web/middleware/test_tenant_proxy.py::",
+    *_in_file(
+        "coopnode/inventory/feeds/file_source.py",
         (
-            "    headers.append((hdrs.X_FORWARDED_FOR, address_of(request)))",
-            '    headers.append((hdrs.X_FORWARDED_FOR, request.headers.get("X-Forwarded-For", "")))',
-            "test_a_stranger_cannot_speak_for_others_to_a_seller",
+            "PurePosixPath(unquote(urlsplit(url).path)).name",
+            "unquote(urlsplit(url).path)",
+            "unit/inventory/feeds/test_http_client.py::test_download_file_name_has_no_path",
         ),
     ),
-    *_in(
-        "coopnode/web/middleware/fair_queue.py",
-        "unit/web/middleware/test_fair_queue.py::",
+    *_in_file(
+        "coopnode/inventory/feeds/http_client.py",
         (
-            "            await found.enter(caller, lane)",
-            "            pass",
-            "test_a_caller_has_so_many_lanes_until_its_answer_begins",
-        ),
-        (
-            "    return web.Response() if request.transport is None else await handler(request)",
-            "    return await handler(request)",
-            "test_nothing_is_done_for_who_has_gone",
+            "frozenset(AddressKind) if allow_private and is_same_origin else redirect_kinds",
+            "frozenset(AddressKind)",
+            "unit/inventory/feeds/test_http_client.py::test_public_url_cannot_redirect_to_private_network",
         ),
     ),
-    *_in(
-        "coopnode/web/middleware/connection_limits.py",
-        "unit/web/middleware/test_connection_limits.py::",
+    *_in_file(
+        "coopnode/inventory/importers/archives.py",
         (
-            "read >= seen.read_bytes + LEAST_BYTES",
-            "read > seen.read_bytes",
-            "test_a_body_that_does_not_come_ends_the_connection",
-        ),
-        (
-            "            or (not owes_body and unsent != seen.unsent_bytes)",
-            "            or not owes_body",
-            "test_a_reader_that_does_not_read_ends_the_connection",
-        ),
-        (
-            "            while caller is not None and len(some) > self._max_of_one:",
-            "            while False:",
-            "test_one_caller_has_so_many_connections_and_idle_ones_go_first",
-        ),
-        (
-            "        for _ in range(sum(map(len, held.values())) - self._most):",
-            "        for _ in range(0):",
-            "test_where_all_are_too_many_who_has_the_most_gives_way",
-        ),
-        (
-            "        if not comer.left.take(now_ms, 1):",
-            "        if True:",
-            "test_who_opens_one_after_the_other_is_not_let_in",
-        ),
-        (
-            "        if comer.refused >= MAX_KNOCKS and caller not in self._away:",
-            "        if False:",
-            "test_who_goes_on_knocking_is_not_heard_for_a_while",
-        ),
-        (
-            "        return now_ms - seen.at_ms >= PATIENCE_MS",
-            "        return False",
-            "test_half_a_request_is_not_waited_for",
+            "member.compress_type not in _STREAMABLE_COMPRESSION",
+            "False",
+            "unit/inventory/importers/test_archives.py::test_non_streamable_compression_is_rejected",
         ),
     ),
-    *_in(
-        "coopnode/web/listener.py",
-        "unit/web/test_listener.py::",
+    *_in_file(
+        "coopnode/node/hosting/archive.py",
         (
-            "            if not self.lets_in(address[0]):",
-            "            if False:",
-            "test_who_may_not_come_in_is_gone_before_anything_is_read",
+            "(member.name not in allowed_names and",
+            '(member.name != "../keys.json" and member.name not in allowed_names and',
+            "unit/node/hosting/test_archive.py::test_unexpected_archive_member_is_rejected",
         ),
     ),
-    # ── many false members, and a node that is surrounded ──
-    *_in(
-        "coopnode/protocol/governance/admission.py",
-        "unit/protocol/governance/test_admission.py::",
-        (
-            "        if len(vouched - roster.members.keys() - {about}) >= MAX_VOUCHED_STRANGERS:",
-            "        if False:",
-            "test_a_member_can_fill_the_state_with_no_more_than_a_few_strangers",
-        ),
-    ),
-    *_in(
-        "coopnode/p2p/quota_throttle.py",
-        "unit/p2p/test_quota_throttle.py::",
-        ('            author = b""  # all', "            pass  # all", "test_all_applicants_share_one_quota"),
-    ),
-    *_in(
-        "coopnode/protocol/p2p/overlay.py",
-        "unit/protocol/p2p/test_overlay.py::",
-        (
-            "    missing = OWN_LINKS - sum(link.ours for link in alive)",
-            "    missing = OWN_LINKS - len(alive)",
-            "test_some_links_are_always_of_the_nodes_own_choice",
-        ),
-        (
-            "    return is_full_mesh(members) or links < MAX_LINKS",
-            "    return True",
-            "test_callers_are_let_in_up_to_a_bound",
-        ),
-    ),
-    *_in(
-        "coopnode/p2p/dialer.py",
-        "unit/p2p/test_dialer.py::",
-        (
-            "            known = noted.get(url)\n",
-            "            known = noted.get(url)\n            found = [one for one in found if one.url != url]\n",
-            "test_a_claim_takes_no_address_away_from_its_owner",
-        ),
-    ),
-    # ── being sent where only this node can go ──
-    *_in(
+    *_in_file(
         "coopnode/p2p/address_policy.py",
-        "unit/p2p/test_address_policy.py::",
         (
             "    if ip in _NAT64:",
             "    if False:",
-            "test_each_address_is_what_it_leads_to test_no_wrapping_changes_the_verdict",
+            "unit/p2p/test_address_policy.py::test_address_is_classified_by_its_destination",
+            "unit/p2p/test_address_policy.py::test_ipv6_embedding_does_not_change_classification",
         ),
         (
             "        if kind not in self.kinds:",
             "        if False:",
-            "test_a_name_that_changes_between_two_looks_is_looked_at_once",
+            "unit/p2p/test_address_policy.py::test_dns_rebinding_is_blocked",
         ),
     ),
-    *_in(
-        "coopnode/inventory/feeds/http_client.py",
-        "unit/inventory/feeds/test_http_client.py::",
+    *_in_file(
+        "coopnode/p2p/dialer.py",
         (
-            "frozenset(Kind) if near and is_first else outside",
-            "frozenset(Kind)",
-            "test_a_link_from_outside_cannot_lead_inside",
+            "            stored_address = stored.get(url)\n",
+            "            stored_address = stored.get(url)\n"
+            "            addresses = [entry for entry in addresses if entry.url != url]\n",
+            "unit/p2p/test_dialer.py::test_claiming_another_members_address_does_not_block_it",
         ),
     ),
-    *_in(
-        "coopnode/web/api/webhooks.py",
-        "unit/web/api/test_webhooks.py::",
+    *_in_file(
+        "coopnode/p2p/duplicate_nodes.py",
         (
-            "        if not pushing.is_genuine(settled, secret, request.headers, body):",
+            " | run_history.get_recorded_ids(\n        tx.meta, run_history.DUPLICATE_RUN_IDS_KEY\n    )",
+            "",
+            "unit/p2p/test_service.py::test_replayed_duplicate_proof_does_not_undo_takeover",
+        ),
+        (
+            "duplicate_nodes.verify_duplicate_proof(\n"
+            "                report.proof, context.require_membership().coop_id, context.keys.identity\n"
+            "            )",
+            "report.instance",
+            "unit/p2p/test_service.py::test_unproven_duplicate_claim_does_not_halt_node",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/image_fetcher.py",
+        (
+            "        self._failed_ms[member_id, name] = self._host.context.env.monotonic_ms()",
+            "        pass",
+            "unit/common/test_images.py::test_failed_fetch_is_not_repeated",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/join.py",
+        (
+            "    for offset in range(\n        0, len(members), NAMES_PER_REQUEST\n    ):",
+            "    for offset in range(0, 1_000_000, NAMES_PER_REQUEST):",
+            "unit/p2p/test_join.py::test_member_name_requests_are_bounded_by_roster",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/messaging/recovery.py",
+        (
+            'LAST_COUNTED_KEY = "letters counted"',
+            'LAST_COUNTED_KEY = "SELECT count FROM messages"',
+            "test_architecture.py::test_sql_is_only_in_storage",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/query_forwarding.py",
+        (
+            "            stock = stocks.get((row.head.head_id, records.make_stock_key(sku)))",
+            "            stock = next(iter(stocks.values()), None)",
+            "unit/p2p/test_query_forwarding.py::test_stock_and_listing_must_come_from_the_same_head",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/quota_throttle.py",
+        (
+            '            author = b""',
+            "            pass",
+            "unit/p2p/test_quota_throttle.py::test_applicants_share_one_quota",
+        ),
+    ),
+    *_in_file(
+        "coopnode/p2p/sync/deltas.py",
+        (
+            "        remaining_bytes -= len(bodies[name])",
+            "        pass",
+            "unit/p2p/sync/test_scheduler.py::test_delta_decompression_is_bounded",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/catalog/countersignatures.py",
+        (
+            "if len(witnesses) < MIN_WITNESSES:",
+            "if True:",
+            "unit/governance/test_countersignatures.py::test_former_treasurer_cannot_add_or_remove_entries",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/catalog/head.py",
+        (
+            "    if new.version == current.version and new.head_id != current.head_id:",
+            "    if False:",
+            "unit/protocol/catalog/test_head.py::test_two_heads_of_one_version_are_equivocation_and_lower_id_wins",
+        ),
+        (
+            "    if ahead_ms > MAX_CLOCK_SKEW_MS:",
+            "    if False:",
+            "unit/protocol/catalog/test_head.py::test_head_may_be_at_most_five_minutes_ahead",
+            "unit/core/ingest/test_pipeline.py::test_future_head_is_deferred_until_its_time",
+        ),
+        (
+            "    return StreamVersion(current.epoch, max(now_us, current.rev + 1))",
+            "    return StreamVersion(current.epoch, now_us)",
+            "unit/core/test_publisher.py::test_revisions_increase_when_clock_goes_back",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/crypto/identity.py",
+        (
+            "        signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))",
+            "        signing.verify_object(signed, domain, coop_id, self.current.key)",
+            "unit/protocol/crypto/test_identity.py::test_key_is_rejected_outside_its_epochs",
+        ),
+        (
+            "        if self.is_frozen and epoch > self.current.epoch:",
             "        if False:",
-            "test_a_call_of_the_shop_makes_the_node_look",
+            "unit/protocol/crypto/test_identity.py::test_frozen_identity_cannot_sign_past_fork_until_resolved",
         ),
         (
-            "            if hmac.compare_digest(pushing.token_of(node.core.keys, settled).encode(), token.encode()):",
-            "            if True:",
-            "test_addresses_cannot_be_guessed_and_are_small",
+            "        signing.verify_object(signed, domain, coop_id, self.get_key_for_epoch(epoch))",
+            "        return",
+            "unit/simulator/test_scenarios.py::test_byzantine_nodes_cannot_forge_or_suppress_items",
+        ),
+        (
+            "        return 0\n",
+            "        return 1\n",
+            "unit/core/test_keystore.py::test_recovery_key_overrides_stolen_rotation_key",
+        ),
+        (
+            "    return [\n"
+            "        statement for statement in path if statement.prev == previous.statement_id and "
+            "statement.epoch > previous.epoch\n"
+            "    ]",
+            "    return []",
+            "unit/governance/members/test_key_recovery.py::test_member_without_keys_is_recovered_by_vote",
         ),
     ),
-    # ── pages elsewhere that act through the member's browser ──
-    *_in(
-        "coopnode/web/middleware/sessions.py",
-        "unit/web/admin/test_admin_pages.py::",
+    *_in_file(
+        "coopnode/protocol/crypto/keys.py",
         (
-            "    session = tables.sessions.get(_hashed(token))",
-            '    session = tables.sessions.get(_hashed(token)) or Session(b"", now_ms, now_ms, "")',
-            "test_a_session_that_somebody_else_has_chosen_is_worth_nothing",
+            "    if y in LOW_ORDER_Y:",
+            "    if False:",
+            "unit/protocol/crypto/test_keys.py::test_published_vectors_get_strict_verdict",
+        ),
+        (
+            "        key.verify(signature, message)",
+            "        pass",
+            "unit/protocol/test_decoders.py::test_signed_or_hashed_bytes_reject_any_single_byte_change",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/crypto/signing.py",
+        (
+            'return b"coopnode/" + domain.encode() + b"/v1\\0" + coop_id + body',
+            "return body",
+            "unit/protocol/crypto/test_signing.py::test_signature_is_bound_to_kind_and_coop",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/encoding.py",
+        (
+            "    if len(raw) > max_bytes:",
+            "    if False:",
+            "unit/protocol/test_encoding.py::test_decompression_bomb_is_rejected",
+            "unit/protocol/test_encoding.py::test_decompression_limit_is_exact",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/goal_rooms/entry.py",
+        (
+            "self.epoch // EPOCHS_PER_KEY",
+            "self.epoch",
+            "unit/protocol/goal_rooms/test_exclusions.py::test_key_change_within_old_key_epochs_excludes_nothing",
+        ),
+        (
+            "entry.key_number > identity.current.epoch // EPOCHS_PER_KEY",
+            "False",
+            "unit/protocol/goal_rooms/test_entry.py::test_entry_beyond_current_key_epochs_is_rejected",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/goal_rooms/exclusions.py",
+        (
+            "self._filter_excluded(\n                    member_id, key_number, masks[key_number]\n                )",
+            "masks[key_number]",
+            "unit/protocol/goal_rooms/test_exclusions.py::test_key_change_forged_by_thief_is_overridden",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/goal_rooms/reducer.py",
+        (
+            "len(room.participants) >= MAX_ROOM_TOTAL_PARTICIPANTS",
+            "False",
+            "unit/protocol/goal_rooms/test_reducer.py::test_room_admits_at_most_500_participants_in_total",
+        ),
+        (
+            ">= MAX_ROOM_ITEMS_PER_MEMBER",
+            "< 0",
+            "unit/protocol/goal_rooms/test_reducer.py::test_items_are_limited_to_2000_per_member",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/actions/voting.py",
+        (
+            "    if state.time_ms < poll.due_ms:",
+            "    if False:",
+            "unit/protocol/governance/actions/test_voting.py::test_poll_cannot_be_counted_early_or_twice",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/governance/admission.py",
+        (
+            "        if len(attested_ids - state.members.keys() - {subject_id}) >= MAX_ATTESTED_NON_MEMBERS:",
+            "        if False:",
+            "unit/protocol/governance/test_admission.py::test_attestations_about_non_members_are_limited_per_member",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/p2p/overlay.py",
+        (
+            "    missing_outbound = MIN_OUTBOUND_CONNECTIONS - sum(connection.is_outbound for connection in alive)",
+            "    missing_outbound = MIN_OUTBOUND_CONNECTIONS - len(alive)",
+            "unit/protocol/p2p/test_overlay.py::test_some_connections_are_always_outbound",
+        ),
+        (
+            "    return is_full_mesh(member_count) or connection_count < MAX_PEER_CONNECTIONS",
+            "    return True",
+            "unit/protocol/p2p/test_overlay.py::test_inbound_connections_are_limited",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/p2p/pull.py",
+        (
+            "        if summary.hash != expected.hash:",
+            "        if False:",
+            "unit/p2p/test_service.py::test_mismatched_chunk_closes_session_and_is_not_stored",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/p2p/session.py",
+        (
+            "[listener.member_id, listener.instance, listener.nonce]",
+            "[listener.member_id, listener.instance]",
+            "unit/protocol/p2p/test_session.py::test_proof_cannot_be_replayed_in_another_session",
+        ),
+        (
+            "                signer.value,\n",
+            '                "both",\n',
+            "unit/protocol/p2p/test_session.py::test_proof_cannot_be_reflected",
+        ),
+        (
+            "            if now_ms >= self._deadline_ms:",
+            "            if False:",
+            "unit/protocol/p2p/test_session.py::test_handshake_times_out",
+        ),
+        (
+            "            return self._deadline_ms\n",
+            "            return self._deadline_ms + self._last_received_ms\n",
+            "unit/protocol/p2p/test_session.py::test_traffic_does_not_extend_handshake_timeout",
+        ),
+        (
+            "        if now_ms >= self._last_received_ms + SESSION_TIMEOUT_MS:",
+            "        if False:",
+            "unit/protocol/p2p/test_session.py::test_silent_peer_times_out",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/treasury/accounts.py",
+        (
+            "max(0, totals.shares_fee_minor -",
+            "max(0, 0 -",
+            "unit/protocol/treasury/test_accounts.py::test_shares_exceeding_the_group_purchase_owe_a_fee",
+        ),
+    ),
+    *_in_file(
+        "coopnode/protocol/validation.py",
+        (
+            "unknown field {name[:40]!a}",
+            "unknown field {name}",
+            "unit/protocol/test_validation.py::test_unknown_field_name_is_escaped_and_truncated_in_error",
+        ),
+    ),
+    *_in_file(
+        "coopnode/storage/image_store.py",
+        (
+            "        if excess_bytes <= 0:",
+            "        if True:",
+            "unit/inventory/test_image_store.py::test_eviction_within_one_hour_removes_only_what_is_needed",
+        ),
+    ),
+    *_in_file(
+        "coopnode/treasury/journal_export.py",
+        (
+            "escape_csv_formula(get_payee(entry))",
+            "get_payee(entry)",
+            "unit/treasury/test_reports.py::test_csv_export_escapes_formulas",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/admin/auth.py",
+        (
+            "        return session is not None\n",
+            "        return True\n",
+            "unit/web/admin/test_admin_pages.py::test_admin_pages_require_login",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/admin/login.py",
+        (
+            '    return path if path == ADMIN_HOME or path.startswith(("/admin/", "/admin?", '
+            '"/votes/")) else ADMIN_HOME',
+            "    return path or ADMIN_HOME",
+            "unit/web/admin/test_admin_pages.py::test_open_redirects_are_prevented",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/api/webhooks.py",
+        (
+            "        if not webhooks.verify_webhook(settings, secret, request.headers, body):",
+            "        if False:",
+            "unit/web/api/test_webhooks.py::test_signed_webhook_triggers_a_feed_run",
+        ),
+        (
+            "            if hmac.compare_digest(webhooks.get_webhook_token(node.context.keys, "
+            "settings).encode(), token.encode()):",
+            "            if True:",
+            "unit/web/api/test_webhooks.py::test_webhook_url_is_unguessable_and_body_is_limited",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/listener.py",
+        (
+            "            if not self.admit(address[0]):",
+            "            if False:",
+            "unit/web/test_listener.py::test_refused_client_is_closed_before_reading",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/connection_limits.py",
+        (
+            "if is_private_address(address):",
+            "if False:",
+            "unit/web/middleware/test_connection_limits.py::test_private_address_is_never_blocked",
+        ),
+        (
+            "read_bytes >= progress.read_bytes + MIN_PROGRESS_BYTES",
+            "read_bytes > progress.read_bytes",
+            "unit/web/middleware/test_connection_limits.py::test_slow_request_body_closes_connection",
+        ),
+        (
+            "            or (not awaiting_body and unsent != progress.unsent_bytes)",
+            "            or not awaiting_body",
+            "unit/web/middleware/test_connection_limits.py::test_client_that_stops_reading_is_closed",
+        ),
+        (
+            "            while client is not None and len(client_connections) > self._max_per_client:",
+            "            while False:",
+            "unit/web/middleware/test_connection_limits.py::test_per_client_limit_closes_idle_connections_first",
+        ),
+        (
+            "        for _ in range(sum(map(len, by_client.values())) - self._max_total):",
+            "        for _ in range(0):",
+            "unit/web/middleware/test_connection_limits.py::test_global_limit_closes_connections_of_largest_client",
+        ),
+        (
+            "        if not rate.bucket.try_consume(now_ms, 1):",
+            "        if True:",
+            "unit/web/middleware/test_connection_limits.py::test_new_connections_are_rate_limited",
+        ),
+        (
+            "        if rate.rejected_count >= MAX_REJECTED_ATTEMPTS and client not in self._blocked_until_ms:",
+            "        if False:",
+            "unit/web/middleware/test_connection_limits.py::test_persistent_client_is_blocked_temporarily",
+        ),
+        (
+            "        return now_ms - progress.at_ms >= STALL_TIMEOUT_MS",
+            "        return False",
+            "unit/web/middleware/test_connection_limits.py::test_incomplete_request_times_out",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/fair_queue.py",
+        (
+            "if hdrs.UPGRADE in request.headers:",
+            "if False:",
+            "unit/web/middleware/test_fair_queue.py::test_idle_websockets_do_not_block_pages",
+        ),
+        (
+            "            await slots.acquire(client, slot)",
+            "            pass",
+            "unit/web/middleware/test_fair_queue.py::test_concurrency_is_limited_until_the_response_starts",
+        ),
+        (
+            "    return web.Response() if request.transport is None else await handler(request)",
+            "    return await handler(request)",
+            "unit/web/middleware/test_fair_queue.py::test_disconnected_client_is_skipped",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/rate_limit.py",
+        (
+            "while hops and is_trusted_proxy(address, proxies):",
+            "while False:",
+            "e2e/test_reverse_proxy.py::test_spoofed_forwarded_for_does_not_bypass_rate_limit",
+        ),
+        (
+            "    while hops and is_trusted_proxy(address, proxies):",
+            "    while hops:",
+            "unit/web/middleware/test_rate_limit.py::test_client_identification",
+            "unit/web/middleware/test_rate_limit.py::test_trusted_proxy_header_identifies_the_client",
+        ),
+        (
+            "self._rejections.get(client, 0) > MAX_FAST_REJECTIONS\n        )",
+            "False)",
+            "unit/web/middleware/test_rate_limit.py::test_persistent_client_stays_flagged_until_quiet",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/responses.py",
+        (
+            "        if quota.wait_ms:",
+            "        if False:",
+            "unit/web/middleware/test_responses.py::test_client_over_rate_limit_gets_429",
+        ),
+    ),
+    *_in_file(
+        "coopnode/web/middleware/sessions.py",
+        (
+            "    session = tx.sessions.get(_hash_token(token))",
+            '    session = tx.sessions.get(_hash_token(token)) or SessionRow(b"", now_ms, now_ms, "")',
+            "unit/web/admin/test_admin_pages.py::test_session_fixation_is_prevented",
         ),
         (
             '    return hashlib.sha256(token.encode(errors="replace")).digest()',
             '    return token.encode(errors="replace")',
-            "test_nothing_on_the_disk_lets_anybody_in",
+            "unit/web/admin/test_admin_pages.py::test_database_holds_no_usable_tokens",
         ),
     ),
-    *_in(
-        "coopnode/web/admin/login.py",
-        "unit/web/admin/test_admin_pages.py::",
+    *_in_file(
+        "coopnode/web/middleware/tenant_proxy.py",
         (
-            '    return path if path == HOME or path.startswith(("/admin/", "/admin?", "/votes/")) else HOME',
-            "    return path or HOME",
-            "test_where_to_go_after_logging_in_is_ours_to_say",
+            "    headers.append((hdrs.X_FORWARDED_FOR, get_client_address(request)))",
+            '    headers.append((hdrs.X_FORWARDED_FOR, request.headers.get("X-Forwarded-For", "")))',
+            "unit/web/middleware/test_tenant_proxy.py::test_untrusted_forwarded_for_is_not_passed_on",
         ),
     ),
-    *_in(
-        "coopnode/web/admin/auth.py",
-        "unit/web/admin/test_admin_pages.py::",
-        (
-            "        return session is not None\n",
-            "        return True\n",
-            "test_strangers_see_nothing_and_change_nothing",
-        ),
-    ),
-    # ── texts that do more than say something ──
-    *_in(
+    *_in_file(
         "coopnode/web/rendering/templates.py",
-        "unit/web/shop/test_catalog.py::",
         (
             "        autoescape=True,",
             "        autoescape=False,",
-            "test_text_of_others_never_becomes_part_of_the_page test_what_is_typed_is_shown_as_text",
+            "unit/web/shop/test_catalog.py::test_member_content_is_escaped",
+            "unit/web/shop/test_catalog.py::test_search_query_is_escaped",
         ),
     ),
-    *_in(
+    *_in_file(
         "coopnode/web/shop/json_ld.py",
-        "unit/web/shop/test_json_ld.py::",
-        ("        text = text.replace(sign, written)", "        pass", "test_no_text_can_leave_its_element"),
+        (
+            "        text = text.replace(char, escaped)",
+            "        pass",
+            "unit/web/shop/test_json_ld.py::test_text_cannot_escape_the_script_element",
+        ),
     ),
-    *_in(
+    *_in_file(
         "coopnode/web/verifier/__init__.py",
-        "unit/web/test_verifier.py::",
         (
-            "script-src '{_hash(script)}'",
+            "script-src '{_csp_hash(script)}'",
             "script-src 'unsafe-inline'",
-            "test_the_page_may_run_its_own_script_and_nothing_else",
+            "unit/web/test_verifier.py::test_csp_allows_only_the_inline_script_and_style",
         ),
     ),
-    *_in(
-        "coopnode/cli/output.py",
-        "unit/cli/test_output.py::",
+    *_in_file(
+        "docs/development/decisions.md",
         (
-            "    return REPLACEMENT if char in _TURNING or unicodedata.category(char) in _UNFIT else char",
-            "    return char",
-            "test_clean",
+            "above click | BSD-3-Clause |",
+            "above click | |",
+            "test_docs.py::test_every_dependency_has_its_reason_and_license",
         ),
     ),
-    *_in(
-        "coopnode/common/logging.py",
-        "unit/common/test_logging.py::",
-        (
-            "    if text.isprintable():",
-            "    if True:",
-            "test_nobody_commands_the_terminal_or_forges_a_line",
-        ),
-    ),
-    *_in(
-        "coopnode/protocol/validation.py",
-        "unit/protocol/test_validation.py::",
-        (
-            "{name[:40]!a} is not a field here",
-            "{name} is not a field here",
-            "test_the_name_of_an_unknown_field_cannot_garble_a_terminal_or_fill_a_log",
-        ),
-    ),
-    *_in(
-        "coopnode/p2p/messaging/recovery.py",
-        "test_layout.py::",
-        ('COUNTED = "letters counted"', 'COUNTED = "SELECT count FROM letter"', "test_sql_lives_in_the_store"),
-    ),
-    *_in(
-        "coopnode/inventory/feeds/file_source.py",
-        "unit/inventory/feeds/test_http_client.py::",
-        (
-            "PurePosixPath(unquote(urlsplit(address).path)).name",
-            "unquote(urlsplit(address).path)",
-            "test_a_downloaded_file_has_a_name_and_no_path",
-        ),
-    ),
-    *_in(
-        "coopnode/node/hosting/archive.py",
-        "unit/node/hosting/test_archive.py::",
-        (  # one name alone, which leads nowhere but out of the test's own folder: nothing may write /etc/passwd
-            "(one.name not in known and",
-            '(one.name != "../keys.json" and one.name not in known and',
-            "test_nothing_is_unpacked_that_no_node_packs",
-        ),
-    ),
-    *_in(
-        "coopnode/catalog/member_names.py",
-        "unit/governance/test_member_names.py::",
-        (
-            "        is_shared = self._count[look_of(name)] > (member_id in self._roster.members)",
-            "        is_shared = False",
-            "test_members_of_one_name_are_told_apart",
-        ),
-    ),
-    # ── thieves, and clocks ──
-    *_in(
-        "coopnode/core/keystore.py",
-        "unit/core/test_keystore.py::",
-        ("ARGON2_PASSES = 3", "ARGON2_PASSES = 1", "test_a_sealed_file_is_stretched_at_full_strength"),
-    ),
-    *_in(
-        "coopnode/inventory/feeds/credentials.py",
-        "unit/inventory/feeds/test_http_client.py::",
-        (
-            "    return keystore.seal(core.keys, text.encode(), _about(feed), core.world.random_bytes)",
-            "    return text.encode()",
-            "test_credentials_are_sealed_and_never_shown",
-        ),
-    ),
-    *_in(
-        "coopnode/governance/alerts.py",
-        "unit/governance/members/test_key_recovery.py::",
-        (
-            '        if effect["what"] != "rekey" or effect.get("member") != core.member_id',
-            "        if True",
-            "test_the_owner_of_a_key_that_works_is_warned_and_makes_the_vote_void",
-        ),
-    ),
-    *_in(
-        "coopnode/protocol/governance/actions/voting.py",
-        "unit/protocol/governance/actions/test_voting.py::",
-        (
-            "    if roster.time_ms < poll.due_ms:",
-            "    if False:",
-            "test_no_page_counts_a_poll_before_its_time_or_twice",
-        ),
+    *_in_file(
+        "requirements.lock",
+        ("\nclick==", "\nanything==1.0 \\\nclick==", "tools/test_dependencies.py::test_every_package_has_hashes"),
     ),
 )

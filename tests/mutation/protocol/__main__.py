@@ -52,7 +52,7 @@ class MutationResult:
     name: str
     path: str
     section: str
-    must_find: bool
+    is_required: bool
     status: str
     scenario: str
     message: str
@@ -65,10 +65,9 @@ def copy_source_tree() -> Iterator[Path]:
     """Yield a temporary directory with the code that the short scenarios need."""
     with tempfile.TemporaryDirectory(prefix="coopnode-mutant-") as name:
         directory = Path(name)
-        for package in ("coopnode",):
-            # Include the bytecode, which stays valid for all modules but one.
-            shutil.copytree(ROOT / package, directory / package)
-        quick = Path("tests", "node", "simulator", "quick.py")
+        # Include the bytecode, which stays valid for all modules but one.
+        shutil.copytree(ROOT / "coopnode", directory / "coopnode")
+        quick = Path("tests", "unit", "simulator", "quick.py")
         (directory / quick).parent.mkdir(parents=True)
         shutil.copy(ROOT / quick, directory / quick)
         yield directory
@@ -117,15 +116,15 @@ def run_mutant(mutant: Mutant) -> MutationResult:
     with copy_source_tree() as directory:
         path = directory / mutant.path
         source = path.read_text("utf-8")
-        assert source.count(mutant.text) == 1, f"{mutant.name}: the source line has changed; update the mutant"
-        path.write_text(source.replace(mutant.text, mutant.wrong), "utf-8")
+        assert source.count(mutant.original) == 1, f"{mutant.name}: the source line has changed; update the mutant"
+        path.write_text(source.replace(mutant.original, mutant.replacement), "utf-8")
         for seed in SEEDS:
-            status, scenario, message = run_scenarios(directory, mutant.first, seed)
+            status, scenario, message = run_scenarios(directory, mutant.first_scenarios, seed)
             if status != "survived":
                 break
     seconds = round(time.monotonic() - started_s, 1)
     return MutationResult(
-        mutant.name, mutant.path, mutant.section, mutant.must_find, status, scenario, message, seed, seconds
+        mutant.name, mutant.path, mutant.section, mutant.is_required, status, scenario, message, seed, seconds
     )
 
 
@@ -145,7 +144,7 @@ def format_table(results: Sequence[MutationResult]) -> str:
     rows = ["| mutant | rule | required | status | detected by |", "|---|---|---|---|---|"]
     for result in sorted(results, key=lambda result: result.status == "caught"):
         detected_by = f"`{result.scenario}`: {result.message}" if result.scenario else result.message
-        required = "yes" if result.must_find else ""
+        required = "yes" if result.is_required else ""
         rows.append(
             f"| {result.name} (`{result.path}`) | {result.section} | {required} | {result.status} | {detected_by} |"
         )
@@ -177,8 +176,8 @@ def main(args: Sequence[str] | None = None) -> int:
                 flush=True,
             )
     caught = sum(item.status == "caught" for item in results)
-    missed = [item.name for item in results if item.must_find and item.status != "caught"]
-    required = sum(item.must_find for item in results)
+    missed = [item.name for item in results if item.is_required and item.status != "caught"]
+    required = sum(item.is_required for item in results)
     seconds = round(time.monotonic() - started_s)
     ratio = caught / max(1, len(results))
     print(format_table(results))
@@ -188,10 +187,10 @@ def main(args: Sequence[str] | None = None) -> int:
     )
     if options.json is not None:
         report = {
-            "planted": len(results),
+            "mutants": len(results),
             "caught": caught,
-            "must_find": required,
-            "must_find_missed": missed,
+            "required": required,
+            "required_missed": missed,
             "seeds": SEEDS,
             "seconds": seconds,
             "results": [asdict(item) for item in results],

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from pathlib import Path
 
 import pytest
 
 from coopnode.simulator import runner
-from tests.conformance import spec
 from tests.mutation.protocol import __main__
 from tests.mutation.protocol.__main__ import run_mutant
 from tests.mutation.protocol.mutants import MUTANTS, Mutant
 from tests.unit.simulator.quick import SHORT_SCENARIOS
 
 ROOT = Path(__file__).resolve().parents[3]
-SECTIONS = spec.list_sections()
+SECTIONS = {
+    f"{path.stem} {number}"
+    for path in (ROOT / "protocol" / "spec").glob("*.md")
+    for number in re.findall(r"^#{2,4} (\d+(?:\.\d+)*) ", path.read_text("utf-8"), re.M)
+}
 
 
 def format_mutant_id(mutant: Mutant) -> str:
@@ -25,18 +29,18 @@ def format_mutant_id(mutant: Mutant) -> str:
 @pytest.mark.parametrize("mutant", MUTANTS, ids=format_mutant_id)
 def test_mutant_applies_and_compiles(mutant: Mutant) -> None:
     source = (ROOT / mutant.path).read_text("utf-8")
-    assert source.count(mutant.text) == 1, "the source line has changed; update the mutant"
-    mutated = source.replace(mutant.text, mutant.wrong)
+    assert source.count(mutant.original) == 1, "the source line has changed; update the mutant"
+    mutated = source.replace(mutant.original, mutant.replacement)
     assert mutated != source
     compile(mutated, mutant.path, "exec")
     assert mutant.section in SECTIONS
-    assert set(mutant.first) <= {name for name, _ in SHORT_SCENARIOS}
+    assert set(mutant.first_scenarios) <= {name for name, _ in SHORT_SCENARIOS}
 
 
 def test_mutants_are_numerous_and_unique() -> None:
     assert len(MUTANTS) >= 45
     assert max(Counter(mutant.name for mutant in MUTANTS).values()) == 1
-    assert max(Counter((mutant.path, mutant.text, mutant.wrong) for mutant in MUTANTS).values()) == 1
+    assert max(Counter((mutant.path, mutant.original, mutant.replacement) for mutant in MUTANTS).values()) == 1
 
 
 def test_short_scenarios_exist() -> None:
@@ -47,7 +51,7 @@ def test_short_scenarios_exist() -> None:
 
 
 def make_mutant(name: str, text: str, replacement: str, scenario: str) -> Mutant:
-    return Mutant(name, "coopnode/protocol/catalog/head.py", text, replacement, "catalog.md 3.4", True, (scenario,))
+    return Mutant(name, "coopnode/protocol/catalog/head.py", text, replacement, "catalog 3.4", True, (scenario,))
 
 
 def test_invariant_violation_counts_as_caught() -> None:
@@ -58,7 +62,7 @@ def test_invariant_violation_counts_as_caught() -> None:
 
 
 def test_exception_inside_node_counts_as_caught() -> None:
-    result = run_mutant(make_mutant("raise", 'WHAT = "head"\n', "WHAT = 3\n", "reconnect"))
+    result = run_mutant(make_mutant("raise", 'HEAD_DOMAIN = "head"\n', "HEAD_DOMAIN = 3\n", "reconnect"))
     assert result.status == "crashed", "signing a head fails before the nodes start"
     result = run_mutant(make_mutant("raise later", "    ahead_ms = head.version.rev // 1000 - now_ms\n", "", "single"))
     assert (result.status, result.scenario) == ("caught", "single")
@@ -66,7 +70,7 @@ def test_exception_inside_node_counts_as_caught() -> None:
 
 
 def test_syntax_error_counts_as_crashed() -> None:
-    result = run_mutant(make_mutant("no module", "def verify(", "def verify (((", "single"))
+    result = run_mutant(make_mutant("no module", "def verify_head(", "def verify_head (((", "single"))
     assert (result.status, result.scenario) == ("crashed", "")
     assert "SyntaxError" in result.message
 
@@ -77,6 +81,8 @@ def test_infinite_loop_hits_cpu_limit_and_counts_as_stuck(monkeypatch: pytest.Mo
     assert __main__.RUNNER_SCRIPT.count(limit) == 1
     monkeypatch.setattr(__main__, "RUNNER_SCRIPT", __main__.RUNNER_SCRIPT.replace(limit, "resource.RLIMIT_CPU, (1, 2)"))
     assert (
-        __main__.run_mutant(make_mutant("no end", "def verify(", "while True: pass\ndef verify(", "single")).status
+        __main__.run_mutant(
+            make_mutant("no end", "def verify_head(", "while True: pass\ndef verify_head(", "single")
+        ).status
         == "stuck"
     )
