@@ -183,7 +183,7 @@ def diagnose(folder: DataDirectory, clock: FakeClock) -> DoctorReport:
 
 
 def run_trial(snapshot: CoopSnapshot, path: Path, corruption: str, seed: int, *, repair: bool = True) -> str:
-    """Corrupt and repair a copy. Return `mended`, `harmless` or a description of the failure."""
+    """Corrupt and repair a copy. Return `repaired`, `harmless` or a description of the failure."""
     folder = snapshot.copy(path)
     CORRUPTIONS[corruption](folder.database, Rng(f"{corruption} {seed}"))
     diagnosis = diagnose(folder, snapshot.clock)
@@ -203,7 +203,7 @@ def run_trial(snapshot: CoopSnapshot, path: Path, corruption: str, seed: int, *,
         for key, value in expected.items():
             if after[name][key] != value:
                 return f"{name} lost data: {key}"
-    return "harmless" if diagnosis.is_healthy else "mended"
+    return "harmless" if diagnosis.is_healthy else "repaired"
 
 
 def run(budget: SuiteBudget) -> list[GuaranteeResult]:
@@ -251,14 +251,14 @@ def _check_corruption(budget: SuiteBudget, started: float) -> GuaranteeResult:
         except StorageError as error:
             result = f"repair failed: {error}"
         shutil.rmtree(path, ignore_errors=True)
-        outcomes[result if result in ("mended", "harmless") else "lost"] += 1
-        if result not in ("mended", "harmless"):
+        outcomes[result if result in ("repaired", "harmless") else "lost"] += 1
+        if result not in ("repaired", "harmless"):
             failures.append(f"{corruption}, seed {seed}: {result}")
         number += 1
     return GuaranteeResult(
         "a corrupt database is detected and repaired",
         "no acknowledged data is lost",
-        f"{number:,} databases corrupted: {outcomes['mended']:,} repaired, {outcomes['harmless']:,} harmless, "
+        f"{number:,} databases corrupted: {outcomes['repaired']:,} repaired, {outcomes['harmless']:,} harmless, "
         f"{outcomes['lost']:,} lost",
         not failures,
         dict(outcomes) | {"tries": number},

@@ -38,12 +38,12 @@ def run_sql(data_dir: DataDirectory, *statements: str) -> None:
 
 @pytest.mark.parametrize("corruption", CORRUPTIONS)
 def test_acknowledged_data_survives_repair(scenario: CoopSnapshot, tmp_path: Path, corruption: str) -> None:
-    assert {run_trial(scenario, tmp_path / str(seed), corruption, seed) for seed in range(3)} <= {"mended", "harmless"}
+    assert {run_trial(scenario, tmp_path / str(seed), corruption, seed) for seed in range(3)} <= {"repaired", "harmless"}
 
 
 def test_data_is_lost_without_repair(scenario: CoopSnapshot, tmp_path: Path) -> None:
     """Control for the previous test."""
-    assert run_trial(scenario, tmp_path / "copy", "cut", 0, repair=False) not in ("mended", "harmless")
+    assert run_trial(scenario, tmp_path / "copy", "cut", 0, repair=False) not in ("repaired", "harmless")
 
 
 def test_healthy_data_directory_is_not_modified(scenario: CoopSnapshot, data_dir: DataDirectory) -> None:
