@@ -18,7 +18,6 @@ from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members import keys
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.importers import operations as import_operations
-from coopnode.node import registry  # noqa: F401 (registers the message handlers in subprocesses)
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK

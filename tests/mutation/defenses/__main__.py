@@ -136,7 +136,8 @@ def main(args: Sequence[str] | None = None) -> int:
     if options.json is not None:
         options.json.parent.mkdir(parents=True, exist_ok=True)
         rows = [
-            {"path": item.defense.path, "tests": item.defense.tests, "still_passing": item.still_passing} for item in results
+            {"path": item.defense.path, "tests": item.defense.tests, "still_passing": item.still_passing}
+            for item in results
         ]
         options.json.write_text(
             json.dumps({"tests": len(tests), "held": still_passing, "defences": rows}, indent=1) + "\n", "utf-8"
