@@ -262,7 +262,7 @@ def _shop_target(kind: str, secret: str, make_fake_shop: Callable[[], Any]) -> F
             responses.append({"status": response.status, "headers": headers, "body": response.body})
             return response
 
-        assert run_import(record_response) == "Article"
+        assert run_import(record_response) == "ImportedListing"
         return [{"answers": responses}]
 
     def read(case: FuzzCase) -> str:
