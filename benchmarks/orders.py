@@ -26,7 +26,7 @@ TIMEOUT_S = 600.0
 FLOUR_LISTING = {"title": "Flour 1 kg", "price_minor": 250, "currency": "EUR", "tax_bp": 700}
 PRICE_LIMIT = {"max_minor": 10_000, "currency": "EUR"}
 MESSAGE_BYTES = 500
-EVENT_TIMES_SQL = "SELECT at_ms FROM letter WHERE thread = ? ORDER BY id"
+EVENT_TIMES_SQL = "SELECT at_ms FROM messages WHERE thread = ? ORDER BY id"
 """Selects when the request, quote, order and acceptance were written or received."""
 
 
@@ -82,7 +82,7 @@ async def _place_orders(members: list[NodeProcess], count: int) -> tuple[float, 
         return str(response["thread"])
 
     def count_accepted() -> int:
-        return _query_count(buyer, "SELECT count(*) FROM trade WHERE side = 'buyer' AND status = 'accepted'")
+        return _query_count(buyer, "SELECT count(*) FROM orders WHERE side = 'buyer' AND status = 'accepted'")
 
     await place_order()
     await _wait_until(lambda: count_accepted() == 1)
@@ -117,13 +117,13 @@ async def _message_offline_member(
 
     started = time.monotonic()
     await _run_concurrently(request_quote, count)
-    await _wait_until(lambda: _query_count(relay, "SELECT count(*) FROM relayed") == count)
+    await _wait_until(lambda: _query_count(relay, "SELECT count(*) FROM relayed_envelopes") == count)
     relayed_s = time.monotonic() - started
     started = time.monotonic()
     restarted = NodeProcess(offline.path)
     stack.callback(restarted.kill)
     restarted.wait_until_started()
-    await _wait_until(lambda: _query_count(restarted, "SELECT count(*) FROM trade WHERE side = 'seller'") == count)
+    await _wait_until(lambda: _query_count(restarted, "SELECT count(*) FROM orders WHERE side = 'seller'") == count)
     delivered_s = time.monotonic() - started
     for member in (sender, relay):
         await member.close()
@@ -134,7 +134,7 @@ async def _wait_until_ready(members: list[NodeProcess]) -> None:
     """Wait until every node can publish and has the contact records of the others."""
     for member in members:
         await member.connect()
-    contacts = "SELECT count(*) FROM item WHERE kind = 'statements' AND topic = CAST('contact' AS BLOB)"
+    contacts = "SELECT count(*) FROM gossip_items WHERE kind = 'statements' AND topic = CAST('contact' AS BLOB)"
     for member in members:
         while (await member.call("status"))["publishing"] != "ready":
             await asyncio.sleep(0.1)
@@ -147,7 +147,7 @@ def _has_relay_contacts(member: NodeProcess, members: list[NodeProcess]) -> bool
     """Return whether all contact records that this member holds name their relays."""
     relay_count = min(3, len(members) - 1)
     contacts = _query_column(
-        member, "SELECT data FROM item WHERE kind = 'statements' AND topic = CAST('contact' AS BLOB)"
+        member, "SELECT data FROM gossip_items WHERE kind = 'statements' AND topic = CAST('contact' AS BLOB)"
     )
     return sum(
         sum(bytes.fromhex(other.member_id) in data[84:] for other in members) > relay_count for data in contacts
@@ -193,16 +193,16 @@ def measure_bare_order_rate(directory: Path, count: int) -> float:
     for database in databases:
         database.execute("PRAGMA journal_mode = WAL")
         database.execute("PRAGMA synchronous = FULL")
-        database.execute("CREATE TABLE letter (id INTEGER PRIMARY KEY, thread BLOB, data BLOB)")
-        database.execute("CREATE TABLE trade (thread BLOB PRIMARY KEY, status TEXT)")
+        database.execute("CREATE TABLE messages (id INTEGER PRIMARY KEY, thread BLOB, data BLOB)")
+        database.execute("CREATE TABLE orders (thread BLOB PRIMARY KEY, status TEXT)")
     started = time.monotonic()
     for number in range(count):
         thread_id = number.to_bytes(16, "big")
         for step in range(4):
             for database in databases:
                 database.execute("BEGIN IMMEDIATE")
-                database.execute("INSERT INTO letter (thread, data) VALUES (?, ?)", (thread_id, bytes(MESSAGE_BYTES)))
-                database.execute("INSERT OR REPLACE INTO trade VALUES (?, ?)", (thread_id, str(step)))
+                database.execute("INSERT INTO messages (thread, data) VALUES (?, ?)", (thread_id, bytes(MESSAGE_BYTES)))
+                database.execute("INSERT OR REPLACE INTO orders VALUES (?, ?)", (thread_id, str(step)))
                 database.execute("COMMIT")
     elapsed_s = time.monotonic() - started
     for database in databases:

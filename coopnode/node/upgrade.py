@@ -32,22 +32,23 @@ MIN_FREE_BYTES = 64 * 1024 * 1024
 def backup_before_upgrade(data_dir: DataDirectory, passphrase: str | None, env: Environment) -> str:
     """Back up a node written by an older version. Return a notice for the operator, or "".
 
-    Raises StorageError if a newer version wrote the database, and NodeError if it is in use.
+    Raises StorageError if this version cannot use the database, and NodeError if it is in use.
     """
     url = config.load_config(data_dir.config).store
     if not url and not data_dir.database.exists():
         return ""
     try:
         with open_read_only(data_dir.database, url) as tx:
-            version_error, is_earlier = (
-                versions.describe_newer_schema(tx.connection),
+            version_error, is_older = (
+                versions.describe_incompatible_schema(tx.connection),
                 versions.needs_upgrade(tx.connection),
             )
     except StorageError:
         return ""  # corrupt or unreachable: reported when the database is opened
     if version_error:
-        raise StorageError(version_error + _get_rollback_hint(data_dir))
-    if not is_earlier:
+        is_legacy = version_error == versions.LEGACY_SCHEMA_MESSAGE
+        raise StorageError(version_error + ("" if is_legacy else _get_rollback_hint(data_dir)))
+    if not is_older:
         return ""
     keys = keystore.load_keys(data_dir.keys, passphrase)
     with data_dir.lock(), backup.backup_lock(data_dir):

@@ -63,6 +63,10 @@ class StaleDatabaseError(StorageError):
     """The database no longer matches this process's in-memory state. The node must restart."""
 
 
+class IncompatibleSchemaError(StorageError):
+    """The database is intact, but was written by a version of coopnode whose schema this one cannot use."""
+
+
 class WrappedStorageError(sqlite3.OperationalError):
     """Wraps a `StorageError` from another backend as a sqlite3 exception."""
 
@@ -267,9 +271,9 @@ def bind_tables(connection: sqlite3.Connection, chunk_cache: ChunkCache) -> Tran
 
 
 def _migrate(connection: sqlite3.Connection) -> None:
-    problem = versions.describe_newer_schema(connection)
+    problem = versions.describe_incompatible_schema(connection)
     if problem:
-        raise StorageError(problem)
+        raise IncompatibleSchemaError(problem)
     versions.upgrade_schema(connection)
 
 

@@ -1,13 +1,18 @@
-"""The initial database schema. Do not edit it; add later changes to `migrations`."""
+"""The baseline database schema. Do not edit it after a release; add a migration to `migrations` instead."""
 
 from __future__ import annotations
 
+# Statements are split at semicolons, so the SQL comments must not contain any.
 INITIAL_SCHEMA_SQL = """
-CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;
+-- Key-value metadata.
+CREATE TABLE meta (
+    name TEXT PRIMARY KEY,
+    value BLOB NOT NULL
+) STRICT;
 
--- Heads, statements and identity statements in order of arrival here. A later word about a slot
--- replaces the earlier one and takes a new seq: whoever asks "what is new since 17" misses nothing.
-CREATE TABLE item (
+-- Heads, statements and identity statements in order of arrival. A newer item for a slot replaces the older one and
+-- gets a new seq, so a peer that asks for changes since a seq misses nothing.
+CREATE TABLE gossip_items (
     seq INTEGER PRIMARY KEY AUTOINCREMENT,
     kind TEXT NOT NULL,
     slot BLOB NOT NULL,
@@ -17,19 +22,22 @@ CREATE TABLE item (
     data BLOB NOT NULL,
     received_ms INTEGER NOT NULL
 ) STRICT;
-CREATE UNIQUE INDEX item_slot ON item (kind, slot);
-CREATE UNIQUE INDEX item_id ON item (item_id);
-CREATE INDEX item_member ON item (kind, member_id);
-CREATE INDEX item_topic ON item (kind, topic);
+CREATE UNIQUE INDEX gossip_items_by_slot ON gossip_items (kind, slot);
+CREATE UNIQUE INDEX gossip_items_by_item_id ON gossip_items (item_id);
+CREATE INDEX gossip_items_by_member ON gossip_items (kind, member_id);
+CREATE INDEX gossip_items_by_topic ON gossip_items (kind, topic);
 
--- Two signed things that contradict each other: proof against their author.
-CREATE TABLE evidence (
-    slot BLOB NOT NULL, first BLOB NOT NULL, second BLOB NOT NULL, received_ms INTEGER NOT NULL,
+-- Pairs of conflicting signed items, as proof against their author.
+CREATE TABLE equivocation_evidence (
+    slot BLOB NOT NULL,
+    first BLOB NOT NULL,
+    second BLOB NOT NULL,
+    received_ms INTEGER NOT NULL,
     PRIMARY KEY (slot, first, second)
 ) STRICT;
 
--- The state that we hold of a stream: the head it belongs to, and its collections.
-CREATE TABLE stream (
+-- Replicated catalog streams, each with the signed head that its stored state belongs to.
+CREATE TABLE streams (
     id INTEGER PRIMARY KEY,
     member_id BLOB NOT NULL,
     number INTEGER NOT NULL,
@@ -38,21 +46,24 @@ CREATE TABLE stream (
     desync TEXT,
     UNIQUE (member_id, number)
 ) STRICT;
-CREATE TABLE collection (
+
+-- The collections of each stream. A partial replica stores only the summary (is_local = 0).
+CREATE TABLE collections (
     id INTEGER PRIMARY KEY,
-    stream_id INTEGER NOT NULL REFERENCES stream (id),
+    stream_id INTEGER NOT NULL REFERENCES streams (id),
     name TEXT NOT NULL,
     count INTEGER NOT NULL DEFAULT 0,
     size INTEGER NOT NULL DEFAULT 0,
     root BLOB NOT NULL,
+    is_local INTEGER NOT NULL DEFAULT 1,
     UNIQUE (stream_id, name)
 ) STRICT;
 
--- A collection's trie is cut into chunks of at most 1,024 records. The body is kept as it was
--- received. Entries are what the trie hashes, later changes lie in `recent` until a rewrite.
-CREATE TABLE chunk (
+-- Each collection's trie is split into chunks of at most 1,024 records. chunk_entries holds what the trie hashes, and
+-- chunk_bodies holds the records as received.
+CREATE TABLE chunks (
     id INTEGER PRIMARY KEY AUTOINCREMENT,
-    collection_id INTEGER NOT NULL REFERENCES collection (id),
+    collection_id INTEGER NOT NULL REFERENCES collections (id),
     staged INTEGER NOT NULL,
     prefix TEXT NOT NULL,
     count INTEGER NOT NULL,
@@ -61,9 +72,19 @@ CREATE TABLE chunk (
     recent INTEGER NOT NULL DEFAULT 0,
     UNIQUE (collection_id, staged, prefix)
 ) STRICT;
-CREATE TABLE chunk_entries (chunk_id INTEGER PRIMARY KEY, entries BLOB NOT NULL) STRICT;
-CREATE TABLE chunk_body (chunk_id INTEGER PRIMARY KEY, body BLOB NOT NULL) STRICT;
-CREATE TABLE recent (
+
+CREATE TABLE chunk_entries (
+    chunk_id INTEGER PRIMARY KEY,
+    entries BLOB NOT NULL
+) STRICT;
+
+CREATE TABLE chunk_bodies (
+    chunk_id INTEGER PRIMARY KEY,
+    body BLOB NOT NULL
+) STRICT;
+
+-- Records changed since their chunk was last rewritten. A NULL value is a deletion.
+CREATE TABLE recent_records (
     collection_id INTEGER NOT NULL,
     key_hash BLOB NOT NULL,
     key BLOB NOT NULL,
@@ -71,9 +92,9 @@ CREATE TABLE recent (
     PRIMARY KEY (collection_id, key_hash)
 ) STRICT, WITHOUT ROWID;
 
--- Operations that bridge from one rev to the next, for followers that are a little behind.
-CREATE TABLE ops (
-    stream_id INTEGER NOT NULL REFERENCES stream (id),
+-- Changes from one revision to the next, for peers that are only slightly behind.
+CREATE TABLE deltas (
+    stream_id INTEGER NOT NULL REFERENCES streams (id),
     epoch INTEGER NOT NULL,
     since_rev INTEGER NOT NULL,
     rev INTEGER NOT NULL,
@@ -81,33 +102,524 @@ CREATE TABLE ops (
     PRIMARY KEY (stream_id, epoch, rev)
 ) STRICT;
 
--- The minute book: slot 0 is the genesis bundle, then official pages with their certificates.
-CREATE TABLE page (slot INTEGER PRIMARY KEY, page_id BLOB NOT NULL, data BLOB NOT NULL) STRICT;
+-- The governance chain. Slot 0 is the genesis bundle, followed by finalized blocks with their certificates.
+CREATE TABLE blocks (
+    slot INTEGER PRIMARY KEY,
+    block_id BLOB NOT NULL,
+    data BLOB NOT NULL
+) STRICT;
 
--- Where peers were found, and how far we have heard each of their stores out.
-CREATE TABLE address (
+-- Known peer URLs and where they were learned.
+CREATE TABLE peer_addresses (
     url TEXT PRIMARY KEY,
     member_id BLOB,
     source TEXT NOT NULL,
-    heard_ms INTEGER NOT NULL DEFAULT 0,
+    seen_ms INTEGER NOT NULL DEFAULT 0,
     failures INTEGER NOT NULL DEFAULT 0
 ) STRICT;
-CREATE TABLE cursor (
-    member_id BLOB PRIMARY KEY, store_nonce BLOB NOT NULL, cursor INTEGER NOT NULL
+
+-- Sync position in each peer's gossip_items. own_seq is the local seq at that time, which gives the cursor's age.
+CREATE TABLE peer_cursors (
+    member_id BLOB PRIMARY KEY,
+    store_nonce BLOB NOT NULL,
+    cursor INTEGER NOT NULL,
+    own_seq INTEGER NOT NULL DEFAULT 0
 ) STRICT;
 
--- What was refused, by reason: counted, never kept.
-CREATE TABLE refusal (
-    reason TEXT PRIMARY KEY, count INTEGER NOT NULL, last_ms INTEGER NOT NULL, last_detail TEXT NOT NULL
+-- Rejected input, counted by reason. The input itself is not stored.
+CREATE TABLE rejections (
+    reason TEXT PRIMARY KEY,
+    count INTEGER NOT NULL,
+    last_ms INTEGER NOT NULL,
+    last_detail TEXT NOT NULL
 ) STRICT;
 
--- Own records that wait to be published: edits made while no node runs, or while publishing is held
--- back, and every import on its way. Laid on top of the own state, whatever that is by then.
-CREATE TABLE pending (
-    collection TEXT NOT NULL, key_hash BLOB NOT NULL, key BLOB NOT NULL, value BLOB,
+-- Local record changes that await publication.
+CREATE TABLE pending_edits (
+    collection TEXT NOT NULL,
+    key_hash BLOB NOT NULL,
+    key BLOB NOT NULL,
+    value BLOB,
     PRIMARY KEY (collection, key_hash)
 ) STRICT, WITHOUT ROWID;
 
--- An import that is still being read. It reaches `pending` whole or not at all.
-CREATE TABLE draft (collection TEXT NOT NULL, key_hash BLOB NOT NULL, key BLOB NOT NULL, value BLOB) STRICT
+-- An import in progress. Its rows move to pending_edits atomically.
+CREATE TABLE draft_edits (
+    collection TEXT NOT NULL,
+    key_hash BLOB NOT NULL,
+    key BLOB NOT NULL,
+    value BLOB
+) STRICT;
+
+-- Permanent archive of the signed items of each poll.
+CREATE TABLE poll_archive (
+    poll BLOB NOT NULL,
+    kind TEXT NOT NULL,
+    member_id BLOB NOT NULL,
+    item_id BLOB NOT NULL,
+    data BLOB NOT NULL,
+    PRIMARY KEY (poll, item_id)
+) STRICT;
+CREATE INDEX poll_archive_by_kind ON poll_archive (poll, kind);
+
+-- Teller terms, for state proofs.
+CREATE TABLE teller_terms (
+    teller_epoch INTEGER PRIMARY KEY,
+    known_epoch INTEGER NOT NULL,
+    size INTEGER NOT NULL,
+    tellers BLOB NOT NULL,
+    steps BLOB NOT NULL
+) STRICT;
+
+-- Snapshot of the co-op state, so that startup need not replay the chain.
+CREATE TABLE state_snapshot (
+    id INTEGER PRIMARY KEY CHECK (id = 1),
+    slot INTEGER NOT NULL,
+    lines BLOB NOT NULL
+);
+
+-- Admin sessions.
+CREATE TABLE sessions (
+    token_hash BLOB PRIMARY KEY,
+    created_ms INTEGER NOT NULL,
+    seen_ms INTEGER NOT NULL,
+    device TEXT NOT NULL
+) STRICT;
+
+-- One-time admin login links.
+CREATE TABLE login_links (
+    token_hash BLOB PRIMARY KEY,
+    expires_ms INTEGER NOT NULL
+) STRICT;
+
+-- Import feeds and their schedules.
+CREATE TABLE feeds (
+    name TEXT PRIMARY KEY,
+    settings TEXT NOT NULL,
+    secret BLOB,
+    paused INTEGER NOT NULL,
+    next_ms INTEGER NOT NULL,
+    failures INTEGER NOT NULL,
+    mark TEXT NOT NULL,
+    last_error TEXT NOT NULL,
+    question TEXT
+) STRICT;
+
+-- The feed that owns each record, and the record's ID in the source system.
+CREATE TABLE feed_records (
+    collection TEXT NOT NULL,
+    key BLOB NOT NULL,
+    feed TEXT NOT NULL,
+    remote TEXT NOT NULL DEFAULT '',
+    PRIMARY KEY (collection, key)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX feed_records_by_feed ON feed_records (feed, collection);
+
+-- Log of feed runs.
+CREATE TABLE feed_runs (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    feed TEXT NOT NULL,
+    created_ms INTEGER NOT NULL,
+    report TEXT NOT NULL
+) STRICT;
+CREATE INDEX feed_runs_by_feed ON feed_runs (feed, id);
+
+-- Shopping lists.
+CREATE TABLE shopping_lists (
+    name TEXT PRIMARY KEY,
+    link TEXT NOT NULL,
+    changed_ms INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- The product last chosen for a shopping list line.
+CREATE TABLE shopping_choices (
+    query TEXT PRIMARY KEY,
+    choice TEXT NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- Reorder points per SKU.
+CREATE TABLE reorder_rules (
+    sku TEXT PRIMARY KEY,
+    point_milli INTEGER NOT NULL,
+    line TEXT NOT NULL
+) STRICT;
+
+-- Sales to report to source systems.
+CREATE TABLE feed_sales (
+    name TEXT PRIMARY KEY,
+    feed TEXT NOT NULL,
+    remote TEXT NOT NULL,
+    sku TEXT NOT NULL,
+    location TEXT NOT NULL,
+    change INTEGER NOT NULL,
+    updated_at_ms INTEGER NOT NULL,
+    next_ms INTEGER NOT NULL,
+    attempts INTEGER NOT NULL,
+    status TEXT NOT NULL,
+    settled_ms INTEGER NOT NULL,
+    rest TEXT NOT NULL,
+    last_error TEXT NOT NULL
+) STRICT;
+CREATE INDEX feed_sales_by_feed ON feed_sales (feed, status);
+
+-- Direct messages, sent and received.
+CREATE TABLE messages (
+    id INTEGER PRIMARY KEY,
+    thread BLOB NOT NULL,
+    author BLOB NOT NULL,
+    number INTEGER NOT NULL,
+    message_id BLOB NOT NULL,
+    data BLOB NOT NULL,
+    private BLOB,
+    at_ms INTEGER NOT NULL
+) STRICT;
+CREATE UNIQUE INDEX messages_by_position ON messages (thread, author, number);
+CREATE UNIQUE INDEX messages_by_message_id ON messages (message_id);
+CREATE INDEX messages_by_author ON messages (author, thread);
+
+-- Messages that await delivery, per recipient.
+CREATE TABLE outbox (
+    message_id BLOB NOT NULL,
+    member_id BLOB NOT NULL,
+    receipt BLOB,
+    since_ms INTEGER NOT NULL,
+    next_ms INTEGER NOT NULL,
+    attempts INTEGER NOT NULL,
+    relayed INTEGER NOT NULL,
+    last_error TEXT NOT NULL,
+    PRIMARY KEY (message_id, member_id)
+) STRICT;
+CREATE INDEX outbox_by_due ON outbox (next_ms);
+CREATE INDEX outbox_by_member ON outbox (member_id);
+
+-- Signed delivery receipts.
+CREATE TABLE receipts (
+    message_id BLOB NOT NULL,
+    member_id BLOB NOT NULL,
+    data BLOB NOT NULL,
+    PRIMARY KEY (message_id, member_id)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX receipts_by_member ON receipts (member_id);
+
+-- Tombstones of deleted message threads.
+CREATE TABLE deleted_threads (
+    thread BLOB PRIMARY KEY
+) STRICT, WITHOUT ROWID;
+
+-- Encrypted envelopes held for other members.
+CREATE TABLE relayed_envelopes (
+    envelope_id BLOB PRIMARY KEY,
+    member_id BLOB NOT NULL,
+    sender BLOB NOT NULL,
+    data BLOB NOT NULL,
+    received_ms INTEGER NOT NULL
+) STRICT;
+CREATE INDEX relayed_envelopes_by_member ON relayed_envelopes (member_id);
+CREATE INDEX relayed_envelopes_by_sender ON relayed_envelopes (sender);
+
+-- This member's encryption keys for direct messages.
+CREATE TABLE messaging_keys (
+    key_id BLOB PRIMARY KEY,
+    public BLOB NOT NULL,
+    secret BLOB NOT NULL,
+    created_ms INTEGER NOT NULL
+) STRICT;
+
+-- One summary row per order and side, derived from the order's messages.
+CREATE TABLE orders (
+    thread BLOB NOT NULL,
+    side TEXT NOT NULL,
+    member_id BLOB NOT NULL,
+    status TEXT NOT NULL,
+    number TEXT NOT NULL,
+    title TEXT NOT NULL,
+    total_minor INTEGER NOT NULL,
+    currency TEXT NOT NULL,
+    waits_for TEXT NOT NULL,
+    created_ms INTEGER NOT NULL,
+    changed_ms INTEGER NOT NULL,
+    cart_id BLOB,
+    customer TEXT NOT NULL DEFAULT '',
+    for_guest INTEGER NOT NULL DEFAULT 0,
+    heard INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (thread, side)
+) STRICT;
+CREATE INDEX orders_by_changed ON orders (side, changed_ms);
+CREATE INDEX orders_by_cart ON orders (cart_id);
+CREATE INDEX orders_by_number ON orders (number);
+CREATE INDEX orders_by_waiting ON orders (side) WHERE waits_for <> '';
+
+-- Stock reserved for quotes and orders.
+CREATE TABLE stock_reservations (
+    thread BLOB NOT NULL,
+    sku TEXT NOT NULL,
+    location TEXT NOT NULL,
+    quantity_milli INTEGER NOT NULL,
+    until_ms INTEGER NOT NULL,
+    PRIMARY KEY (thread, sku, location)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX stock_reservations_by_sku ON stock_reservations (sku, location, until_ms);
+
+-- Orders that await processing.
+CREATE TABLE deferred_orders (
+    thread BLOB PRIMARY KEY,
+    since_ms INTEGER NOT NULL,
+    regained INTEGER
+) STRICT, WITHOUT ROWID;
+
+-- The maximum total and delivery details that a buyer approved at checkout.
+CREATE TABLE price_limits (
+    thread BLOB PRIMARY KEY,
+    cart_id BLOB NOT NULL,
+    max_total_minor INTEGER NOT NULL,
+    currency TEXT NOT NULL,
+    way TEXT NOT NULL,
+    private TEXT NOT NULL,
+    fetched_by BLOB
+) STRICT;
+
+-- Order notifications and their delivery status per channel.
+CREATE TABLE notifications (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    thread BLOB NOT NULL,
+    side TEXT NOT NULL,
+    step TEXT NOT NULL,
+    at_ms INTEGER NOT NULL,
+    seen INTEGER NOT NULL,
+    posted INTEGER NOT NULL,
+    mailed INTEGER NOT NULL
+) STRICT;
+CREATE INDEX notifications_by_thread ON notifications (thread, side);
+CREATE INDEX notifications_by_unposted ON notifications (at_ms) WHERE NOT posted;
+CREATE INDEX notifications_by_unmailed ON notifications (at_ms) WHERE NOT mailed;
+
+-- Encrypted order links of guests.
+CREATE TABLE guest_links (
+    cart_id BLOB PRIMARY KEY,
+    sealed BLOB NOT NULL,
+    email_status INTEGER NOT NULL DEFAULT 2
+) STRICT, WITHOUT ROWID;
+
+-- Saved replies to customers.
+CREATE TABLE saved_replies (
+    name TEXT PRIMARY KEY,
+    text TEXT NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- This member's sales and purchases, for the treasury.
+CREATE TABLE treasury_sales (
+    sale_id BLOB PRIMARY KEY,
+    thread BLOB NOT NULL,
+    month INTEGER NOT NULL,
+    currency TEXT NOT NULL,
+    other BLOB NOT NULL,
+    is_sold INTEGER NOT NULL,
+    net_minor INTEGER NOT NULL,
+    fee_minor INTEGER NOT NULL,
+    at_ms INTEGER NOT NULL,
+    published INTEGER NOT NULL,
+    billed_minor INTEGER NOT NULL DEFAULT 0,
+    share_fee_minor INTEGER NOT NULL DEFAULT 0,
+    group_buy_fee_minor INTEGER NOT NULL DEFAULT 0
+) STRICT, WITHOUT ROWID;
+CREATE INDEX treasury_sales_by_thread ON treasury_sales (thread);
+CREATE INDEX treasury_sales_by_account ON treasury_sales (month, currency, other);
+CREATE INDEX treasury_sales_by_unpublished ON treasury_sales (month) WHERE published = 0;
+
+-- Storefront commissions per order.
+CREATE TABLE commissions (
+    owner BLOB NOT NULL,
+    thread BLOB NOT NULL,
+    curator BLOB NOT NULL,
+    storefront TEXT NOT NULL,
+    number TEXT NOT NULL,
+    currency TEXT NOT NULL,
+    amount_minor INTEGER NOT NULL,
+    is_due INTEGER NOT NULL,
+    at_ms INTEGER NOT NULL,
+    paid_minor INTEGER NOT NULL,
+    on_statement INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (owner, thread)
+) STRICT, WITHOUT ROWID;
+
+-- Requests to show a seller's listings in a storefront.
+CREATE TABLE license_requests (
+    owner BLOB NOT NULL,
+    curator BLOB NOT NULL,
+    thread BLOB NOT NULL,
+    storefront TEXT NOT NULL,
+    text TEXT NOT NULL,
+    at_ms INTEGER NOT NULL,
+    state TEXT NOT NULL,
+    answer TEXT NOT NULL,
+    PRIMARY KEY (owner, curator)
+) STRICT, WITHOUT ROWID;
+
+-- Signed goal room entries.
+CREATE TABLE room_entries (
+    entry_id BLOB PRIMARY KEY,
+    room BLOB NOT NULL,
+    data BLOB NOT NULL,
+    payload BLOB,
+    received_ms INTEGER NOT NULL
+) STRICT;
+CREATE INDEX room_entries_by_room ON room_entries (room);
+
+-- One summary row per goal room and local seat.
+CREATE TABLE room_seats (
+    room BLOB NOT NULL,
+    seat INTEGER NOT NULL,
+    title TEXT NOT NULL,
+    role TEXT NOT NULL,
+    state TEXT NOT NULL,
+    waits_for TEXT NOT NULL,
+    people INTEGER NOT NULL,
+    due_ms INTEGER NOT NULL,
+    changed_ms INTEGER NOT NULL,
+    PRIMARY KEY (room, seat)
+) STRICT, WITHOUT ROWID;
+
+-- Sync state of each goal room.
+CREATE TABLE rooms (
+    room BLOB PRIMARY KEY,
+    received_ms INTEGER NOT NULL,
+    removed INTEGER NOT NULL,
+    delivery_pending INTEGER NOT NULL,
+    wanted BLOB NOT NULL,
+    asked_ms INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- The entries that were sent to each participant.
+CREATE TABLE room_deliveries (
+    room BLOB NOT NULL,
+    member_id BLOB NOT NULL,
+    entry_id BLOB NOT NULL,
+    PRIMARY KEY (room, member_id, entry_id)
+) STRICT, WITHOUT ROWID;
+
+-- Progress through each message thread that carries room entries.
+CREATE TABLE room_threads (
+    thread BLOB PRIMARY KEY,
+    taken INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- Guests who take part in a goal room through this node.
+CREATE TABLE room_guests (
+    link_hash BLOB PRIMARY KEY,
+    room BLOB NOT NULL,
+    seat INTEGER NOT NULL,
+    sealed BLOB NOT NULL,
+    email TEXT NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- Orders placed from goal rooms.
+CREATE TABLE room_orders (
+    room BLOB NOT NULL,
+    key BLOB NOT NULL,
+    seat INTEGER NOT NULL,
+    thread BLOB NOT NULL,
+    side TEXT NOT NULL,
+    status TEXT NOT NULL,
+    PRIMARY KEY (room, key)
+) STRICT, WITHOUT ROWID;
+
+-- Responses to requests for quotation.
+CREATE TABLE rfq_responses (
+    thread BLOB PRIMARY KEY,
+    requester BLOB NOT NULL,
+    responder BLOB NOT NULL,
+    wanted TEXT NOT NULL,
+    kind TEXT NOT NULL,
+    text TEXT NOT NULL,
+    goods TEXT NOT NULL,
+    at_ms INTEGER NOT NULL,
+    room BLOB
+) STRICT, WITHOUT ROWID;
+
+-- Monthly totals that each member published, per trading partner.
+CREATE TABLE treasury_accounts (
+    member_id BLOB NOT NULL,
+    month INTEGER NOT NULL,
+    currency TEXT NOT NULL,
+    other BLOB NOT NULL,
+    sold_minor INTEGER NOT NULL,
+    sold_fee_minor INTEGER NOT NULL,
+    sold_count INTEGER NOT NULL,
+    sold_root BLOB NOT NULL,
+    bought_minor INTEGER NOT NULL,
+    bought_fee_minor INTEGER NOT NULL,
+    bought_count INTEGER NOT NULL,
+    bought_root BLOB NOT NULL,
+    sold_on_minor INTEGER NOT NULL,
+    sold_off_minor INTEGER NOT NULL,
+    bought_on_minor INTEGER NOT NULL,
+    bought_off_minor INTEGER NOT NULL,
+    group_buy_sold_minor INTEGER NOT NULL DEFAULT 0,
+    group_buy_bought_minor INTEGER NOT NULL DEFAULT 0,
+    group_buy_goods_minor INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (month, member_id, currency, other)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX treasury_accounts_by_member ON treasury_accounts (member_id);
+
+-- The collection root from which each member's treasury_accounts rows were read.
+CREATE TABLE treasury_roots (
+    member_id BLOB PRIMARY KEY,
+    root BLOB NOT NULL
+) STRICT, WITHOUT ROWID;
+
+-- Monthly totals per member, derived from treasury_accounts.
+CREATE TABLE treasury_totals (
+    month INTEGER NOT NULL,
+    member_id BLOB NOT NULL,
+    currency TEXT NOT NULL,
+    sold_minor INTEGER NOT NULL,
+    bought_minor INTEGER NOT NULL,
+    fee_minor INTEGER NOT NULL,
+    guest_sales_minor INTEGER NOT NULL,
+    patronage_sales_minor INTEGER NOT NULL,
+    patronage_purchases_minor INTEGER NOT NULL,
+    shares_fee_minor INTEGER NOT NULL DEFAULT 0,
+    group_buy_fee_minor INTEGER NOT NULL DEFAULT 0,
+    supplier_fee_minor INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (month, member_id, currency)
+) STRICT, WITHOUT ROWID;
+
+-- Pairs of members whose monthly totals disagree.
+CREATE TABLE treasury_discrepancies (
+    month INTEGER NOT NULL,
+    currency TEXT NOT NULL,
+    seller BLOB NOT NULL,
+    buyer BLOB NOT NULL,
+    PRIMARY KEY (month, currency, seller, buyer)
+) STRICT, WITHOUT ROWID;
+
+-- Confirmation emails sent to guests, for rate limiting.
+CREATE TABLE email_confirmation_requests (
+    recipient TEXT NOT NULL,
+    at_ms INTEGER NOT NULL,
+    PRIMARY KEY (recipient, at_ms)
+) STRICT, WITHOUT ROWID;
+
+-- Goal room reminders.
+CREATE TABLE room_reminders (
+    room BLOB,
+    seat INTEGER,
+    at_ms INTEGER NOT NULL,
+    PRIMARY KEY (room, seat)
+) STRICT;
+
+-- Archived testimonials.
+CREATE TABLE room_testimonials (
+    key BLOB PRIMARY KEY,
+    data BLOB NOT NULL,
+    title TEXT NOT NULL
+) STRICT;
+
+-- When the last quote reservation expires, per requester and SKU.
+CREATE TABLE quote_reservations (
+    requester BLOB NOT NULL,
+    sku TEXT NOT NULL,
+    until_ms INTEGER NOT NULL,
+    PRIMARY KEY (requester, sku)
+) STRICT, WITHOUT ROWID;
 """

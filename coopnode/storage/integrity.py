@@ -17,9 +17,9 @@ from coopnode.protocol.crypto import signing
 from coopnode.protocol.errors import ProtocolError
 from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database
-from coopnode.storage.database import StorageError, Transaction
+from coopnode.storage.database import IncompatibleSchemaError, Transaction
 from coopnode.storage.migrations import migrations
-from coopnode.storage.postgres.dialect import get_table_layouts as tables_made
+from coopnode.storage.postgres.dialect import get_table_layouts
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.storage.trie.collections import CollectionStore, StaleOutlineError
 from coopnode.storage.trie.outline import ChunkRow, TrieOutline
@@ -28,9 +28,14 @@ DeadlineCheck = Callable[[], bool]
 """Returns True once the time budget is used up."""
 PROGRESS_INTERVAL = 10_000
 """SQLite VM instructions between deadline checks; less than a millisecond."""
-SIGNED_TABLES = {"item": "item_id", "letter": "letter_id", "room_entry": "entry_id", "archive": "item_id"}
+SIGNED_TABLES = {
+    "gossip_items": "item_id",
+    "messages": "message_id",
+    "room_entries": "entry_id",
+    "poll_archive": "item_id",
+}
 """Tables of signed objects, mapped to the column that holds the object's hash."""
-LARGE_TABLES = ("item", "chunk", "recent", "ops", "chunk_entries", "chunk_body")
+LARGE_TABLES = ("gossip_items", "chunks", "recent_records", "deltas", "chunk_entries", "chunk_bodies")
 """Checked last, because the irreplaceable data is in the other tables."""
 CORRUPTION_ERRORS = (
     sqlite3.Error,
@@ -71,13 +76,13 @@ class StructureCheckResult:
 
 
 def check_version(tx: Transaction) -> None:
-    """Raise StorageError if a newer version of coopnode wrote this database."""
+    """Raise IncompatibleSchemaError if this version of coopnode cannot use the schema."""
     try:
-        problem = versions.describe_newer_schema(tx.connection)
+        problem = versions.describe_incompatible_schema(tx.connection)
     except sqlite3.Error:
         return  # Corrupt; reported by the other checks.
     if problem:
-        raise StorageError(problem)
+        raise IncompatibleSchemaError(problem)
 
 
 def check_structure(tx: Transaction, is_expired: DeadlineCheck) -> StructureCheckResult:
@@ -125,12 +130,12 @@ def _find_schema_mismatches(connection: sqlite3.Connection, names: list[str]) ->
 
 def iter_signed_rows(tx: Transaction, table: str) -> Iterator[SignedRow]:
     """Yield the readable rows of one of the `SIGNED_TABLES`."""
-    kind = "kind" if table == "item" else f"'{table}'"
-    private = {"letter": "private", "room_entry": "words"}.get(table, "NULL")
-    author = {"item": "member_id", "letter": "author"}.get(table, "x''")
+    kind = "kind" if table == "gossip_items" else f"'{table}'"
+    private = {"messages": "private", "room_entries": "payload"}.get(table, "NULL")
+    author = {"gossip_items": "member_id", "messages": "author"}.get(table, "x''")
     try:
         for rowid, row_kind, member_id, object_id, data, private_data in tx.connection.execute(
-            f"SELECT {tables_made()[table].order_key[0]}, {kind}, {author}, {SIGNED_TABLES[table]}, data, "
+            f"SELECT {get_table_layouts()[table].order_key[0]}, {kind}, {author}, {SIGNED_TABLES[table]}, data, "
             f"{private} FROM {table}"
         ):
             try:

@@ -6,7 +6,7 @@ import sqlite3
 
 
 class MetaTable:
-    """Access to the `meta` and `refusal` tables."""
+    """Access to the `meta` and `rejections` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -35,11 +35,11 @@ class MetaTable:
     def record_rejection(self, reason: str, detail: str, now_ms: int) -> None:
         """Count a rejection by reason. Only the latest detail text is kept."""
         self._connection.execute(
-            "INSERT INTO refusal VALUES (?, 1, ?, ?) ON CONFLICT (reason) DO UPDATE SET"
-            " count = refusal.count + 1, last_ms = excluded.last_ms, last_detail = excluded.last_detail",
+            "INSERT INTO rejections VALUES (?, 1, ?, ?) ON CONFLICT (reason) DO UPDATE SET"
+            " count = rejections.count + 1, last_ms = excluded.last_ms, last_detail = excluded.last_detail",
             (reason, now_ms, detail[:300]),
         )
 
     def get_rejection_counts(self) -> dict[str, int]:
         """Return the number of rejections per reason."""
-        return dict(self._connection.execute("SELECT reason, count FROM refusal ORDER BY reason").fetchall())
+        return dict(self._connection.execute("SELECT reason, count FROM rejections ORDER BY reason").fetchall())

@@ -23,12 +23,12 @@ from coopnode.storage.integrity import iter_signed_rows
 MIN_ROWID, MAX_ROWID = -(2**63), 2**63 - 1
 SQLITE_MAGIC, HEADER_BYTES = b"SQLite format 3\0", 100
 PARENT_TABLES = (
-    ("collection.stream_id", "stream"),
-    ("ops.stream_id", "stream"),
-    ("chunk.collection_id", "collection"),
-    ("recent.collection_id", "collection"),
-    ("chunk_entries.chunk_id", "chunk"),
-    ("chunk_body.chunk_id", "chunk"),
+    ("collections.stream_id", "streams"),
+    ("deltas.stream_id", "streams"),
+    ("chunks.collection_id", "collections"),
+    ("recent_records.collection_id", "collections"),
+    ("chunk_entries.chunk_id", "chunks"),
+    ("chunk_bodies.chunk_id", "chunks"),
 )
 """(foreign key column, parent table) for catalog data, ordered from parents to children."""
 MAX_PADDING_FACTOR = 100
@@ -79,11 +79,11 @@ def pad_truncated_file(path: Path) -> None:
 
 def schedule_reprocessing(tx: Transaction, now_ms: int) -> None:
     """Schedule all orders and goal rooms for reprocessing, since their derived state may have been lost."""
-    for row in iter_signed_rows(tx, "letter"):
+    for row in iter_signed_rows(tx, "messages"):
         message = messages.decode_direct_message(row.data)
         if message.kind == events.ORDER_MESSAGE_KIND:
             tx.orders.defer(message.thread_id, now_ms)
-    for (room_id,) in tx.connection.execute("SELECT DISTINCT room FROM room_entry").fetchall():
+    for (room_id,) in tx.connection.execute("SELECT DISTINCT room FROM room_entries").fetchall():
         tx.goal_rooms.add_room(room_id, now_ms)
         tx.goal_rooms.set_delivery_pending(room_id)
 
@@ -99,7 +99,7 @@ def delete_stream(tx: Transaction, stream: StreamId) -> None:
     if state is not None:
         tx.catalogs.delete_stream_data(state)
     slot = stream.member_id + bytes([stream.number])
-    tx.connection.execute("DELETE FROM item WHERE kind = ? AND slot = ?", (ItemKind.HEAD.value, slot))
+    tx.connection.execute("DELETE FROM gossip_items WHERE kind = ? AND slot = ?", (ItemKind.HEAD.value, slot))
 
 
 def _copy_table(old: sqlite3.Connection, new: sqlite3.Connection, table: str) -> int:

@@ -15,11 +15,21 @@ from coopnode.storage.migrations import migrations
 
 REQUIRED_VERSION_KEY = "needs_version"
 """Key in `meta` for the oldest coopnode version that can read this schema."""
+LEGACY_MIGRATION = "m001_first_tables"
+"""Identifies a database of coopnode 0.1, which predates the baseline schema and cannot be upgraded."""
+LEGACY_SCHEMA_MESSAGE = (
+    "This data directory was created by coopnode 0.1 and cannot be upgraded. Export your listings with that version "
+    "(`coopnode stock export`), then run `coopnode init` with a new data directory and import them. "
+    "Nothing was changed."
+)
 
 
-def describe_newer_schema(connection: sqlite3.Connection) -> str:
-    """Return an error message if a newer version wrote the database, otherwise an empty string."""
-    if not _get_applied_migrations(connection) - _get_known_migrations():
+def describe_incompatible_schema(connection: sqlite3.Connection) -> str:
+    """Return an error message if this version cannot use the database, otherwise an empty string."""
+    applied = _get_applied_migrations(connection)
+    if LEGACY_MIGRATION in applied:
+        return LEGACY_SCHEMA_MESSAGE
+    if not applied - _get_known_migrations():
         return ""
     row = connection.execute("SELECT value FROM meta WHERE name = ?", (REQUIRED_VERSION_KEY,)).fetchone()
     required_version = "" if row is None else bytes(row[0]).decode("utf-8", "replace")

@@ -86,12 +86,14 @@ def test_kill_during_import_is_atomic(start_shop: StartShop, tmp_path: Path) -> 
     stock = write_stock_csv(tmp_path / "large.csv", 30_000)
     command = [sys.executable, "-m", "coopnode", "--home", str(victim.home), "stock", "import", str(stock)]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as import_process:
-        wait_until(lambda: victim.query_count("SELECT count(*) FROM draft") > 2_000, "the import to be in progress")
+        wait_until(
+            lambda: victim.query_count("SELECT count(*) FROM draft_edits") > 2_000, "the import to be in progress"
+        )
         victim.kill()
         assert import_process.wait(60) != 0
     victim.start()
     assert victim.cli_json("stock", "list")["total"] == 0
-    assert victim.query_count("SELECT count(*) FROM draft") == 0
+    assert victim.query_count("SELECT count(*) FROM draft_edits") == 0
     victim.cli("stock", "import", str(stock))
     assert victim.cli_json("stock", "list", "--limit", "1")["total"] == 30_000
     member = victim.get_status()["member"]
@@ -109,13 +111,13 @@ def test_sync_resumes_after_kill(start_shop: StartShop, tmp_path: Path) -> None:
     # Staged chunks without a head mean that trie sync is in progress. On a fast machine it may already be done.
     wait_until(
         lambda: (
-            follower.query_count("SELECT count(*) FROM chunk") > 20
-            or follower.query_count("SELECT count(*) FROM stream WHERE head IS NOT NULL")
+            follower.query_count("SELECT count(*) FROM chunks") > 20
+            or follower.query_count("SELECT count(*) FROM streams WHERE head IS NOT NULL")
         ),
         "trie sync to be in progress",
     )
     follower.kill()
-    before = follower.query_count("SELECT count(*) FROM chunk")
+    before = follower.query_count("SELECT count(*) FROM chunks")
     assert before > 0
     follower.start()
     member = author.get_status()["member"]
@@ -126,7 +128,7 @@ def test_sync_resumes_after_kill(start_shop: StartShop, tmp_path: Path) -> None:
         lambda: follower.get("/api/v1/listings?q=oak")["total"] == 120_000 // 2,
         "each listing to be indexed exactly once",
     )
-    assert follower.query_count("SELECT count(*) FROM chunk WHERE staged = 1") == 0
+    assert follower.query_count("SELECT count(*) FROM chunks WHERE staged = 1") == 0
 
 
 @pytest.mark.on_file

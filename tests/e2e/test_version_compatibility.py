@@ -123,7 +123,7 @@ def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess]) -
 
     # The old version stores and relays record types that it does not know.
     anna.rpc("discount.set", name="friends", percent="5")
-    count_query = "SELECT count(*) FROM collection WHERE name = 'discount'"
+    count_query = "SELECT count(*) FROM collections WHERE name = 'discount'"
     wait_until(lambda: bert.query_count(count_query) == cora.query_count(count_query) == 1, "the discount to arrive")
     wait_for_same_roots(shops, 3)
 

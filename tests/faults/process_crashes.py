@@ -49,7 +49,7 @@ def kill_processes(
         wait_until(lambda: anna.rpc("status")["publishing"] == "ready", "anna to publish again")
         wait_for_sync([anna, bert])
         wait_until(lambda: all(_has_empty_outbox(shop) for shop in (anna, bert)), "all messages to be delivered")
-        if bert.query_count("SELECT count(*) FROM evidence"):
+        if bert.query_count("SELECT count(*) FROM equivocation_evidence"):
             failures.append("anna equivocated")
     except AssertionError as error:
         failures.append(f"after {kills} kills: {error}")

@@ -48,5 +48,5 @@ def measure_replication_delay(shops: tuple[ShopProcess, ShopProcess], seconds: f
 def _read_heads(shop: ShopProcess, member: str) -> list[Any]:
     """Return the heads that a node has for a member's streams."""
     with closing(sqlite3.connect(f"file:{shop.home / 'node.db'}?mode=ro", uri=True, timeout=5)) as database:
-        query = "SELECT number, head FROM stream WHERE member_id = ? ORDER BY number"
+        query = "SELECT number, head FROM streams WHERE member_id = ? ORDER BY number"
         return database.execute(query, (bytes.fromhex(member),)).fetchall()

@@ -23,6 +23,7 @@ from coopnode.protocol.catalog import head
 from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import StorageError, Transaction
+from coopnode.storage.database import IncompatibleSchemaError
 from coopnode.storage.engines import open_read_only
 from coopnode.storage.integrity import (
     CORRUPTION_ERRORS,
@@ -37,20 +38,20 @@ MIN_FREE_MB = 100
 MAX_CLOCK_LAG_MS = 10 * 60 * 1000
 """How far the clock may lag behind the last received item, allowing for clock skew."""
 TABLE_LABELS = {
-    "letter": "letters",
-    "outgoing": "letters",
-    "receipt": "receipts",
-    "mail_key": "message keys",
-    "trade": "orders",
-    "item": "members' signed items",
-    "page": "the chain",
-    "room_entry": "goal rooms",
-    "chunk": "catalogs",
+    "messages": "messages",
+    "outbox": "messages",
+    "receipts": "receipts",
+    "messaging_keys": "message keys",
+    "orders": "orders",
+    "gossip_items": "members' signed items",
+    "blocks": "the chain",
+    "room_entries": "goal rooms",
+    "chunks": "catalogs",
     "chunk_entries": "catalogs",
-    "chunk_body": "catalogs",
-    "recent": "catalogs",
-    "pending": "unpublished listings",
-    "archive": "the vote archive",
+    "chunk_bodies": "catalogs",
+    "recent_records": "catalogs",
+    "pending_edits": "unpublished listings",
+    "poll_archive": "the vote archive",
 }
 """Table -> user-facing label. Unlisted tables are reported as "other data"."""
 REPAIR_ADVICE = "Stop the node and run `coopnode doctor --repair`."
@@ -97,8 +98,7 @@ def run_checks(
                     results += image_checks.check_images(data_dir, tx, keys.identity.member_id, is_timed_out)
                 urls = get_peer_urls(tx, None if keys is None else keys.identity.member_id)
         except StorageError as error:
-            is_newer = "newer version" in str(error)
-            is_repairable = not (is_newer or database_url)
+            is_repairable = not (isinstance(error, IncompatibleSchemaError) or database_url)
             message = f"The database {data_dir.database} is unreadable." if is_repairable else str(error)
             results.append(
                 error_result("database", message, REPAIR_ADVICE if is_repairable else "", is_repairable=is_repairable)

@@ -49,11 +49,11 @@ def _is_authentic(row: SignedRow, membership_state: CoopMembership | None) -> bo
         if row.kind == ItemKind.STATEMENT.value:
             statement = statements.decode_statement(row.data)
             return _is_signed_by_member(statement.signed, statement.kind, statement.member_id, membership_state)
-        if row.kind == "room_entry":
+        if row.kind == "room_entries":
             return (
                 row.private is None or hashlib.sha256(row.private).digest() == entry.decode_entry(row.data).payload_hash
             )
-        if row.kind == "letter":
+        if row.kind == "messages":
             letter = messages.decode_direct_message(row.data)
             if row.private is not None:
                 messages.decode_private_part(letter, row.private)

@@ -14,7 +14,14 @@ from typing import cast
 from coopnode import __version__
 from coopnode.storage import versions
 from coopnode.storage._sqlite_utils import Database as UtilsDatabase
-from coopnode.storage.database import Database, StorageError, Transaction, WrappedStorageError, bind_tables
+from coopnode.storage.database import (
+    Database,
+    IncompatibleSchemaError,
+    StorageError,
+    Transaction,
+    WrappedStorageError,
+    bind_tables,
+)
 from coopnode.storage.migrations import migrations
 from coopnode.storage.postgres.dialect import GAPLESS_SEQ_TABLE, PRELUDE_SQL, ROWID, get_table_layouts
 from coopnode.storage.trie.chunk_cache import ChunkCache
@@ -103,6 +110,8 @@ def check_version(connection: sqlite3.Connection) -> None:
             "This PostgreSQL database contains no node. On the node's machine, run `coopnode db migrate "
             "postgresql://...` first."
         )
+    if versions.LEGACY_MIGRATION in applied:
+        raise IncompatibleSchemaError(versions.LEGACY_SCHEMA_MESSAGE)
     known_migrations = {migration.name for migration in migrations.pending(UtilsDatabase(memory=True))}
     if applied != known_migrations:
         relation = "an older" if applied < known_migrations else "a newer"
@@ -131,9 +140,9 @@ def apply_migrations(connection: PostgresConnection) -> None:
     known_migrations = migrations.pending(UtilsDatabase(memory=True))
     with _read_transaction(cast(sqlite3.Connection, connection)) as reader:
         applied = _get_applied_migrations(reader)
-        problem = versions.describe_newer_schema(reader) if applied else ""
+        problem = versions.describe_incompatible_schema(reader) if applied else ""
     if problem:
-        raise StorageError(problem)
+        raise IncompatibleSchemaError(problem)
     if len(applied) == len(known_migrations):
         return
     connection.execute("BEGIN IMMEDIATE")

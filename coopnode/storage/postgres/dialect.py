@@ -16,7 +16,7 @@ from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.migrations import migrations
 
 ROWID = "rowid"
-GAPLESS_SEQ_TABLE = "item"
+GAPLESS_SEQ_TABLE = "gossip_items"
 """The table whose sequence peers use as a cursor. Unlike a PostgreSQL sequence, it must advance only on commit."""
 PRELUDE_SQL = """
 CREATE TABLE IF NOT EXISTS sqlite_sequence (name TEXT COLLATE "C" PRIMARY KEY, seq BIGINT NOT NULL);

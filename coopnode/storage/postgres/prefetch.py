@@ -24,16 +24,16 @@ _LOCATE_CHUNKS_SQL = """
 SELECT wanted.place, near.id, near.size, late.key IS NOT NULL, late.value
 FROM unnest(?::bigint[], ?::bytea[], ?::bigint[], ?::text[], ?::bytea[])
     AS wanted (place, member_id, number, name, key_hash)
-JOIN stream ON stream.member_id = wanted.member_id AND stream.number = wanted.number
-JOIN collection ON collection.stream_id = stream.id AND collection.name = wanted.name
+JOIN streams ON streams.member_id = wanted.member_id AND streams.number = wanted.number
+JOIN collections ON collections.stream_id = streams.id AND collections.name = wanted.name
 LEFT JOIN LATERAL (
-    SELECT id, prefix, size FROM chunk
-    WHERE chunk.collection_id = collection.id AND staged = 0 AND prefix <= encode(wanted.key_hash, 'hex')
+    SELECT id, prefix, size FROM chunks
+    WHERE chunks.collection_id = collections.id AND staged = 0 AND prefix <= encode(wanted.key_hash, 'hex')
     ORDER BY prefix DESC LIMIT 1
 ) AS near ON starts_with(encode(wanted.key_hash, 'hex'), near.prefix)
 LEFT JOIN LATERAL (
-    SELECT key, value FROM recent
-    WHERE recent.collection_id = collection.id AND recent.key_hash = wanted.key_hash LIMIT 1
+    SELECT key, value FROM recent_records
+    WHERE recent_records.collection_id = collections.id AND recent_records.key_hash = wanted.key_hash LIMIT 1
 ) AS late ON true
 """
 # Fetch 1.5 times the average part length. The slice must include the part's start and the record, but not its end.
@@ -45,7 +45,7 @@ SELECT place, CASE WHEN at > 0 THEN substring(entries FROM at FOR 68) END, CASE 
 FROM (
     SELECT place, parts, entries, body, position(key_hash IN entries) AS at
     FROM unnest(?::bigint[], ?::bigint[], ?::bytea[], ?::float8[]) AS wanted (place, chunk_id, key_hash, parts)
-    JOIN chunk_entries USING (chunk_id) JOIN chunk_body USING (chunk_id) OFFSET 0
+    JOIN chunk_entries USING (chunk_id) JOIN chunk_bodies USING (chunk_id) OFFSET 0
 ) AS found
 """
 

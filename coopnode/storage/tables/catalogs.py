@@ -94,14 +94,14 @@ class CatalogTable:
     def get_stream(self, stream: StreamId) -> StreamState | None:
         """Return the stored state of *stream*, or None if it is unknown."""
         row = self._db.execute(
-            "SELECT id, head, desync FROM stream WHERE member_id = ? AND number = ?", (stream.member_id, stream.number)
+            "SELECT id, head, desync FROM streams WHERE member_id = ? AND number = ?", (stream.member_id, stream.number)
         ).fetchone()
         if row is None:
             return None
         collections = {
             name: CollectionRow(collection_id, SubtreeSummary(count, size, root), bool(is_local))
             for collection_id, name, count, size, root, is_local in self._db.execute(
-                "SELECT id, name, count, size, root, here FROM collection WHERE stream_id = ?", (row[0],)
+                "SELECT id, name, count, size, root, is_local FROM collections WHERE stream_id = ?", (row[0],)
             )
         }
         return StreamState(row[0], stream, row[1], collections, row[2])
@@ -109,7 +109,7 @@ class CatalogTable:
     def list_streams(self, *, include_incomplete: bool = False) -> list[StreamState]:
         """Return all streams that have a head and, with *include_incomplete*, those still being fetched."""
         rows = self._db.execute(
-            "SELECT member_id, number FROM stream WHERE head IS NOT NULL OR ? = 1 ORDER BY id", (include_incomplete,)
+            "SELECT member_id, number FROM streams WHERE head IS NOT NULL OR ? = 1 ORDER BY id", (include_incomplete,)
         ).fetchall()
         return [
             state for member_id, number in rows if (state := self.get_stream(StreamId(member_id, number))) is not None
@@ -119,7 +119,7 @@ class CatalogTable:
         """Yield (stream, head, record count, bytes, desync reason) for every stream that has a head."""
         rows = self._db.execute(
             "SELECT s.member_id, s.number, s.head, coalesce(sum(c.count), 0), coalesce(sum(c.size), 0), s.desync"
-            " FROM stream s LEFT JOIN collection c ON c.stream_id = s.id WHERE s.head IS NOT NULL GROUP BY s.id"
+            " FROM streams s LEFT JOIN collections c ON c.stream_id = s.id WHERE s.head IS NOT NULL GROUP BY s.id"
         )
         for member_id, number, head, count, size, desync in rows:
             yield StreamId(member_id, number), head, count, size, desync
@@ -127,7 +127,7 @@ class CatalogTable:
     def list_changed_since(self, seq: int) -> list[tuple[StreamId, int]]:
         """Return (stream, sequence number) for each stream that changed after change *seq*."""
         rows = self._db.execute(
-            "SELECT member_id, number, changed_seq FROM stream WHERE changed_seq > ? ORDER BY changed_seq", (seq,)
+            "SELECT member_id, number, changed_seq FROM streams WHERE changed_seq > ? ORDER BY changed_seq", (seq,)
         )
         return [(StreamId(member_id, number), changed_seq) for member_id, number, changed_seq in rows]
 
@@ -155,7 +155,7 @@ class CatalogTable:
     def get_chunk_outline(self, state: StreamState, collection: str) -> dict[str, tuple[int, int]]:
         """Return {prefix: (chunk ID, overlay size)} for a collection's chunks."""
         rows = self._db.execute(
-            "SELECT prefix, chunk.id, recent FROM chunk JOIN collection ON collection.id = collection_id"
+            "SELECT prefix, chunks.id, recent FROM chunks JOIN collections ON collections.id = collection_id"
             " WHERE stream_id = ? AND name = ? AND staged = 0",
             (state.stream_id, collection),
         )
@@ -164,25 +164,26 @@ class CatalogTable:
     def iter_overlay(self, state: StreamState, collection: str) -> Iterator[tuple[bytes, bytes | None]]:
         """Yield (key, value) for all overlay changes of a collection. A value of None is a deletion."""
         yield from self._db.execute(
-            "SELECT key, value FROM recent JOIN collection ON id = collection_id WHERE stream_id = ? AND name = ?",
+            "SELECT key, value FROM recent_records JOIN collections ON id = collection_id WHERE stream_id = ? "
+            "AND name = ?",
             (state.stream_id, collection),
         )
 
     def get_last_change_seq(self) -> int:
         """Return the sequence number of the latest change to any stream."""
-        row = self._db.execute("SELECT coalesce(max(changed_seq), 0) FROM stream").fetchone()
+        row = self._db.execute("SELECT coalesce(max(changed_seq), 0) FROM streams").fetchone()
         return int(row[0])
 
     def get_stream_change_seq(self, stream: StreamId) -> int:
         """Return the sequence number of the latest change to one stream."""
-        row = self._db.execute("SELECT changed_seq FROM stream WHERE member_id = ? AND number = ?", stream).fetchone()
+        row = self._db.execute("SELECT changed_seq FROM streams WHERE member_id = ? AND number = ?", stream).fetchone()
         return 0 if row is None else int(row[0])
 
     def count_records(self, collection: str) -> int:
         """Return the number of locally stored records in all members' collections of this name."""
         row = self._db.execute(
-            "SELECT coalesce(sum(c.count), 0) FROM collection c JOIN stream s ON s.id = c.stream_id"
-            " WHERE c.name = ? AND c.here = 1 AND s.head IS NOT NULL",
+            "SELECT coalesce(sum(c.count), 0) FROM collections c JOIN streams s ON s.id = c.stream_id"
+            " WHERE c.name = ? AND c.is_local = 1 AND s.head IS NOT NULL",
             (collection,),
         ).fetchone()
         return int(row[0])
@@ -190,8 +191,8 @@ class CatalogTable:
     def get_collection_roots(self, collection: str) -> dict[bytes, bytes]:
         """Return the root hash of each member's locally stored collection of this name, by member ID."""
         rows = self._db.execute(
-            "SELECT s.member_id, c.root FROM collection c JOIN stream s ON s.id = c.stream_id"
-            " WHERE c.name = ? AND c.here = 1 AND s.number = ?",
+            "SELECT s.member_id, c.root FROM collections c JOIN streams s ON s.id = c.stream_id"
+            " WHERE c.name = ? AND c.is_local = 1 AND s.number = ?",
             (collection, records.get_stream_number(collection)),
         )
         return {bytes(member_id): bytes(root) for member_id, root in rows}
@@ -220,7 +221,7 @@ class CatalogTable:
         if (locator := (stream, collection, key)) in self._prefetcher.records:
             return self._prefetcher.records[locator]
         row = self._db.execute(
-            "SELECT c.id FROM collection c JOIN stream s ON s.id = c.stream_id"
+            "SELECT c.id FROM collections c JOIN streams s ON s.id = c.stream_id"
             " WHERE s.member_id = ? AND s.number = ? AND c.name = ?",
             (stream.member_id, stream.number, collection),
         ).fetchone()
@@ -273,7 +274,7 @@ class CatalogTable:
 
     def get_or_create_stream(self, stream: StreamId) -> StreamState:
         """Return the stored state of *stream*, creating an empty one if necessary."""
-        self._db.execute("INSERT OR IGNORE INTO stream (member_id, number) VALUES (?, ?)", stream)
+        self._db.execute("INSERT OR IGNORE INTO streams (member_id, number) VALUES (?, ?)", stream)
         state = self.get_stream(stream)
         assert state is not None
         return state
@@ -344,14 +345,14 @@ class CatalogTable:
         """Delete a stream's records, deltas and head, and return the changes."""
         for collection in state.collections.values():
             self._delete_records(collection.collection_id)
-        for table in ("ops", "collection"):
+        for table in ("deltas", "collections"):
             self._db.execute(f"DELETE FROM {table} WHERE stream_id = ?", (state.stream_id,))
         self.clear_head(state.stream)
         return {name: CollectionChanges(is_reset=True) for name in state.collections}
 
     def delete_deltas(self, state: StreamState) -> None:
         """Delete a stream's retained deltas. A partial replica cannot serve delta sync."""
-        self._db.execute("DELETE FROM ops WHERE stream_id = ?", (state.stream_id,))
+        self._db.execute("DELETE FROM deltas WHERE stream_id = ?", (state.stream_id,))
 
     def discard_staged(self, state: StreamState) -> None:
         """Discard all staged subtrees."""
@@ -362,38 +363,38 @@ class CatalogTable:
         """Record that the stored state belongs to *head*, and return the sequence number of the change."""
         seq = self.get_last_change_seq() + 1
         self._db.execute(
-            "UPDATE stream SET head = ?, changed_seq = ?, desync = NULL WHERE id = ?", (head, seq, state.stream_id)
+            "UPDATE streams SET head = ?, changed_seq = ?, desync = NULL WHERE id = ?", (head, seq, state.stream_id)
         )
         return seq
 
     def clear_head(self, stream: StreamId) -> None:
         """Invalidate a stream's head. Its records are not served until a new head arrives."""
         self._db.execute(
-            "UPDATE stream SET head = NULL, changed_seq = ? WHERE member_id = ? AND number = ?",
+            "UPDATE streams SET head = NULL, changed_seq = ? WHERE member_id = ? AND number = ?",
             (self.get_last_change_seq() + 1, stream.member_id, stream.number),
         )
 
     def set_desync(self, state: StreamState, reason: str | None) -> None:
         """Record that the author's deltas do not produce the root it signed, or clear this with None."""
-        self._db.execute("UPDATE stream SET desync = ? WHERE id = ?", (reason, state.stream_id))
+        self._db.execute("UPDATE streams SET desync = ? WHERE id = ?", (reason, state.stream_id))
 
     # Deltas
 
     def save_deltas(self, state: StreamState, epoch: int, since_rev: int, rev: int, bodies: bytes) -> None:
         """Store the deltas from *since_rev* to *rev*, pruning the oldest ones beyond the limits."""
         self._db.execute(
-            "INSERT OR REPLACE INTO ops VALUES (?, ?, ?, ?, ?)", (state.stream_id, epoch, since_rev, rev, bodies)
+            "INSERT OR REPLACE INTO deltas VALUES (?, ?, ?, ?, ?)", (state.stream_id, epoch, since_rev, rev, bodies)
         )
         total = 0
         rows = self._db.execute(
-            "SELECT epoch, rev, length(bodies) FROM ops WHERE stream_id = ? ORDER BY epoch DESC, rev DESC",
+            "SELECT epoch, rev, length(bodies) FROM deltas WHERE stream_id = ? ORDER BY epoch DESC, rev DESC",
             (state.stream_id,),
         ).fetchall()
         for number, (old_epoch, old_rev, size) in enumerate(rows, 1):
             total += size + 64
             if total > MAX_DELTA_BYTES or number > MAX_DELTA_COUNT:
                 self._db.execute(
-                    "DELETE FROM ops WHERE stream_id = ? AND (epoch, rev) <= (?, ?)",
+                    "DELETE FROM deltas WHERE stream_id = ? AND (epoch, rev) <= (?, ?)",
                     (state.stream_id, old_epoch, old_rev),
                 )
                 return
@@ -402,7 +403,7 @@ class CatalogTable:
         """Return the contiguous chain of (rev, encoded deltas) that starts at *from_rev*, or an empty list."""
         chain: list[tuple[int, bytes]] = []
         for since_rev, rev, bodies in self._db.execute(
-            "SELECT since_rev, rev, bodies FROM ops WHERE stream_id = ? AND epoch = ? AND rev > ? ORDER BY rev",
+            "SELECT since_rev, rev, bodies FROM deltas WHERE stream_id = ? AND epoch = ? AND rev > ? ORDER BY rev",
             (state.stream_id, epoch, from_rev),
         ):
             if since_rev != from_rev:
@@ -416,28 +417,28 @@ class CatalogTable:
         if stored is not None:
             return stored
         self._db.execute(
-            "INSERT OR IGNORE INTO collection (stream_id, name, root) VALUES (?, ?, ?)",
+            "INSERT OR IGNORE INTO collections (stream_id, name, root) VALUES (?, ?, ?)",
             (state.stream_id, name, EMPTY_HASH),
         )
         row = self._db.execute(
-            "SELECT id, count, size, root, here FROM collection WHERE stream_id = ? AND name = ?",
+            "SELECT id, count, size, root, is_local FROM collections WHERE stream_id = ? AND name = ?",
             (state.stream_id, name),
         ).fetchone()
         return CollectionRow(row[0], SubtreeSummary(*row[1:4]), bool(row[4]))
 
     def _set_summary(self, collection_id: int, summary: SubtreeSummary, *, is_local: bool = True) -> None:
         self._db.execute(
-            "UPDATE collection SET count = ?, size = ?, root = ?, here = ? WHERE id = ?",
+            "UPDATE collections SET count = ?, size = ?, root = ?, is_local = ? WHERE id = ?",
             (summary.count, summary.size, summary.hash, is_local, collection_id),
         )
 
     def _delete_records(self, collection_id: int) -> None:
-        for table in ("chunk_entries", "chunk_body"):
+        for table in ("chunk_entries", "chunk_bodies"):
             self._db.execute(
-                f"DELETE FROM {table} WHERE chunk_id IN (SELECT id FROM chunk WHERE collection_id = ?)",
+                f"DELETE FROM {table} WHERE chunk_id IN (SELECT id FROM chunks WHERE collection_id = ?)",
                 (collection_id,),
             )
-        for table in ("chunk", "recent"):
+        for table in ("chunks", "recent_records"):
             self._db.execute(f"DELETE FROM {table} WHERE collection_id = ?", (collection_id,))
 
     def _reload(self, state: StreamState) -> StreamState:

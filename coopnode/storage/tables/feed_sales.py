@@ -46,7 +46,7 @@ class FeedSaleRow:
 
 
 class FeedSaleTable:
-    """Access to the `feed_sale` table."""
+    """Access to the `feed_sales` table."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -55,11 +55,11 @@ class FeedSaleTable:
         """Record a sale idempotently. Return False if the listing has no feed, so that there is nothing to report."""
         if self.get(name) is not None:
             return True
-        self._db.execute("DELETE FROM feed_sale WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
+        self._db.execute("DELETE FROM feed_sales WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
         return (
             self._db.execute(
-                "INSERT INTO feed_sale"
-                " SELECT ?, feed, remote, ?, ?, ?, ?, 0, 0, 'waits', 0, '', '' FROM feed_record"
+                "INSERT INTO feed_sales"
+                " SELECT ?, feed, remote, ?, ?, ?, ?, 0, 0, 'waits', 0, '', '' FROM feed_records"
                 " WHERE collection = 'listing' AND key = ?",
                 (name, sku, location, quantity_change, now_ms, sku.encode()),
             ).rowcount
@@ -68,13 +68,13 @@ class FeedSaleTable:
 
     def get(self, name: str) -> FeedSaleRow | None:
         """Return a sale by name, or None."""
-        row = self._db.execute("SELECT * FROM feed_sale WHERE name = ?", (name,)).fetchone()
+        row = self._db.execute("SELECT * FROM feed_sales WHERE name = ?", (name,)).fetchone()
         return None if row is None else _parse_row(row)
 
     def update(self, sale: FeedSaleRow) -> None:
         """Update the reporting status of a sale."""
         self._db.execute(
-            "UPDATE feed_sale SET next_ms = ?, tries = ?, stands = ?, settled_ms = ?, rest = ?, trouble = ?"
+            "UPDATE feed_sales SET next_ms = ?, attempts = ?, status = ?, settled_ms = ?, rest = ?, last_error = ?"
             " WHERE name = ?",
             (
                 sale.next_attempt_ms,
@@ -89,22 +89,22 @@ class FeedSaleTable:
 
     def get_next_attempts(self) -> dict[str, int]:
         """Return the time of the earliest next attempt for each feed with pending sales."""
-        return dict(self._db.execute("SELECT feed, min(next_ms) FROM feed_sale WHERE stands = 'waits' GROUP BY feed"))
+        return dict(self._db.execute("SELECT feed, min(next_ms) FROM feed_sales WHERE status = 'waits' GROUP BY feed"))
 
     def list_failing_feeds(self, min_attempts: int) -> list[tuple[str, int, str]]:
         """Return (feed, pending sales, error) for the feeds on which a sale has failed at least
         *min_attempts* times.
         """
         return self._db.execute(
-            "SELECT feed, count(*), max(trouble) FROM feed_sale WHERE stands = 'waits'"
-            " GROUP BY feed HAVING max(tries) >= ? ORDER BY feed",
+            "SELECT feed, count(*), max(last_error) FROM feed_sales WHERE status = 'waits'"
+            " GROUP BY feed HAVING max(attempts) >= ? ORDER BY feed",
             (min_attempts,),
         ).fetchall()
 
     def get_next_due(self, feed_name: str, now_ms: int) -> FeedSaleRow | None:
         """Return a feed's oldest sale that is due to be reported, or None."""
         row = self._db.execute(
-            "SELECT * FROM feed_sale WHERE stands = 'waits' AND feed = ? AND next_ms <= ?"
+            "SELECT * FROM feed_sales WHERE status = 'waits' AND feed = ? AND next_ms <= ?"
             " ORDER BY updated_at_ms, rowid LIMIT 1",
             (feed_name, now_ms),
         ).fetchone()
@@ -113,14 +113,14 @@ class FeedSaleTable:
     def postpone(self, feed_name: str, until_ms: int) -> None:
         """Postpone all pending sales of a feed whose system is unreachable."""
         self._db.execute(
-            "UPDATE feed_sale SET next_ms = ? WHERE stands = 'waits' AND feed = ? AND next_ms < ?",
+            "UPDATE feed_sales SET next_ms = ? WHERE status = 'waits' AND feed = ? AND next_ms < ?",
             (until_ms, feed_name, until_ms),
         )
 
     def list_unreported(self, feed_name: str, since_ms: int) -> list[FeedSaleRow]:
         """Return the sales that the external system may not have known about when its stock was read at *since_ms*."""
         rows = self._db.execute(
-            "SELECT * FROM feed_sale WHERE feed = ? AND (stands = 'waits' OR (stands = 'told' AND settled_ms > ?))",
+            "SELECT * FROM feed_sales WHERE feed = ? AND (status = 'waits' OR (status = 'told' AND settled_ms > ?))",
             (feed_name, since_ms),
         )
         return [_parse_row(row) for row in rows]
@@ -128,7 +128,8 @@ class FeedSaleTable:
     def list_recent(self, feed_name: str, limit: int) -> list[FeedSaleRow]:
         """Return a feed's latest sales, newest first."""
         rows = self._db.execute(
-            "SELECT * FROM feed_sale WHERE feed = ? ORDER BY updated_at_ms DESC, rowid DESC LIMIT ?", (feed_name, limit)
+            "SELECT * FROM feed_sales WHERE feed = ? ORDER BY updated_at_ms DESC, rowid DESC LIMIT ?",
+            (feed_name, limit),
         )
         return [_parse_row(row) for row in rows]
 

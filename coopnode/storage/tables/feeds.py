@@ -35,7 +35,7 @@ class FeedRow:
 
 
 class FeedTable:
-    """Access to the `feed`, `feed_record` and `feed_run` tables."""
+    """Access to the `feeds`, `feed_records` and `feed_runs` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -57,20 +57,25 @@ class FeedTable:
             ),
             row.pending_confirmation,
         )
-        self._db.execute("INSERT OR REPLACE INTO feed VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
+        self._db.execute("INSERT OR REPLACE INTO feeds VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
 
     def get(self, name: str) -> FeedRow | None:
         """Return a feed by name, or None."""
-        row = self._db.execute("SELECT * FROM feed WHERE name = ?", (name,)).fetchone()
+        row = self._db.execute("SELECT * FROM feeds WHERE name = ?", (name,)).fetchone()
         return None if row is None else _parse_row(row)
 
     def list_all(self) -> list[FeedRow]:
         """Return all feeds, sorted by name."""
-        return [_parse_row(row) for row in self._db.execute("SELECT * FROM feed ORDER BY name")]
+        return [_parse_row(row) for row in self._db.execute("SELECT * FROM feeds ORDER BY name")]
 
     def delete(self, name: str) -> None:
         """Delete a feed with its run log, record ownership and sale notifications."""
-        for table, column in (("feed", "name"), ("feed_record", "feed"), ("feed_run", "feed"), ("feed_sale", "feed")):
+        for table, column in (
+            ("feeds", "name"),
+            ("feed_records", "feed"),
+            ("feed_runs", "feed"),
+            ("feed_sales", "feed"),
+        ):
             self._db.execute(f"DELETE FROM {table} WHERE {column} = ?", (name,))
 
     # Record ownership
@@ -78,21 +83,21 @@ class FeedTable:
     def count_owned_records(self, name: str, collection: str) -> int:
         """Return the number of records of *collection* that a feed owns."""
         row = self._db.execute(
-            "SELECT count(*) FROM feed_record WHERE feed = ? AND collection = ?", (name, collection)
+            "SELECT count(*) FROM feed_records WHERE feed = ? AND collection = ?", (name, collection)
         ).fetchone()
         return int(row[0])
 
     def list_owned_keys(self, name: str, collection: str) -> list[bytes]:
         """Return the keys of the records of *collection* that a feed owns."""
-        rows = self._db.execute("SELECT key FROM feed_record WHERE feed = ? AND collection = ?", (name, collection))
+        rows = self._db.execute("SELECT key FROM feed_records WHERE feed = ? AND collection = ?", (name, collection))
         return [row[0] for row in rows]
 
     def remove_foreign_from_draft(self, name: str) -> int:
         """Remove records owned by other feeds from the draft, and return how many were removed."""
-        if self._db.execute("SELECT 1 FROM feed_record WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:
+        if self._db.execute("SELECT 1 FROM feed_records WHERE feed <> ? LIMIT 1", (name,)).fetchone() is None:
             return 0  # Fast path for a single feed.
         return self._db.execute(
-            "DELETE FROM draft WHERE rowid IN (SELECT d.rowid FROM draft d JOIN feed_record r"
+            "DELETE FROM draft_edits WHERE rowid IN (SELECT d.rowid FROM draft_edits d JOIN feed_records r"
             " ON r.collection = d.collection AND r.key = d.key WHERE r.feed <> ?)",
             (name,),
         ).rowcount
@@ -100,10 +105,10 @@ class FeedTable:
     def list_missing_from_draft(self, name: str) -> list[tuple[str, bytes]]:
         """Return (collection, key) for the records that a feed owns but the draft lacks."""
         missing: list[tuple[str, bytes]] = []
-        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_record").fetchall():
+        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM feed_records").fetchall():
             rows = self._db.execute(
-                "SELECT key FROM feed_record WHERE feed = ? AND collection = ?"
-                " AND key NOT IN (SELECT key FROM draft WHERE collection = ?) ORDER BY key",
+                "SELECT key FROM feed_records WHERE feed = ? AND collection = ?"
+                " AND key NOT IN (SELECT key FROM draft_edits WHERE collection = ?) ORDER BY key",
                 (name, collection, collection),
             )
             missing.extend((collection, row[0]) for row in rows)
@@ -114,13 +119,13 @@ class FeedTable:
 
         *is_incremental* means that the draft contains only changed records.
         """
-        sql = "SELECT (SELECT count(*) FROM draft), (SELECT count(*) FROM feed_record WHERE feed = ?)"
+        sql = "SELECT (SELECT count(*) FROM draft_edits), (SELECT count(*) FROM feed_records WHERE feed = ?)"
         drafted, owned = self._db.execute(sql, (name,)).fetchone()
         if drafted == owned and not is_incremental:
             return  # Nothing is new, so skip the scan.
         self._db.execute(
-            "INSERT OR IGNORE INTO feed_record (collection, key, feed)"
-            " SELECT DISTINCT collection, key, ? FROM draft WHERE value IS NOT NULL ORDER BY collection, key",
+            "INSERT OR IGNORE INTO feed_records (collection, key, feed)"
+            " SELECT DISTINCT collection, key, ? FROM draft_edits WHERE value IS NOT NULL ORDER BY collection, key",
             (name,),
         )
 
@@ -128,7 +133,7 @@ class FeedTable:
         """Store the source system's IDs of listings, given as {SKU: remote ID}."""
         rows = ((remote_id, sku.encode(), name) for sku, remote_id in remote_ids.items())
         self._db.executemany(
-            "UPDATE feed_record SET remote = ? WHERE collection = 'listing' AND key = ? AND feed = ?", rows
+            "UPDATE feed_records SET remote = ? WHERE collection = 'listing' AND key = ? AND feed = ?", rows
         )
 
     def get_keys_for_products(self, name: str, product_ids: Container[str]) -> set[bytes]:
@@ -137,40 +142,40 @@ class FeedTable:
         A variant's remote ID starts with its product's ID, as in "12/34".
         """
         rows = self._db.execute(
-            "SELECT key, remote FROM feed_record WHERE feed = ? AND collection = 'listing'", (name,)
+            "SELECT key, remote FROM feed_records WHERE feed = ? AND collection = 'listing'", (name,)
         )
         return {key for key, remote_id in rows if remote_id.partition("/")[0] in product_ids}
 
     def get_origin(self, sku: str) -> tuple[str, str] | None:
         """Return (feed name, remote ID) for a listing, or None if it was added manually."""
         row = self._db.execute(
-            "SELECT feed, remote FROM feed_record WHERE collection = 'listing' AND key = ?", (sku.encode(),)
+            "SELECT feed, remote FROM feed_records WHERE collection = 'listing' AND key = ?", (sku.encode(),)
         ).fetchone()
         return None if row is None else (row[0], row[1])
 
     def release_records(self, name: str, records: Iterable[tuple[str, bytes]]) -> None:
         """Remove this feed's ownership of the given (collection, key) pairs."""
         rows = ((collection, key, name) for collection, key in records)
-        self._db.executemany("DELETE FROM feed_record WHERE collection = ? AND key = ? AND feed = ?", rows)
+        self._db.executemany("DELETE FROM feed_records WHERE collection = ? AND key = ? AND feed = ?", rows)
 
     # Run log
 
     def add_run(self, name: str, started_at_ms: int, report: str, *, replaces_last: bool = False) -> None:
         """Append a JSON run report, pruning the oldest ones beyond the limit."""
         if replaces_last:
-            self._db.execute("DELETE FROM feed_run WHERE id = (SELECT max(id) FROM feed_run WHERE feed = ?)", (name,))
+            self._db.execute("DELETE FROM feed_runs WHERE id = (SELECT max(id) FROM feed_runs WHERE feed = ?)", (name,))
         self._db.execute(
-            "INSERT INTO feed_run (feed, began_ms, report) VALUES (?, ?, ?)", (name, started_at_ms, report)
+            "INSERT INTO feed_runs (feed, created_ms, report) VALUES (?, ?, ?)", (name, started_at_ms, report)
         )
         self._db.execute(
-            "DELETE FROM feed_run WHERE feed = ? AND id <="
-            " (SELECT id FROM feed_run WHERE feed = ? ORDER BY id DESC LIMIT 1 OFFSET ?)",
+            "DELETE FROM feed_runs WHERE feed = ? AND id <="
+            " (SELECT id FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT 1 OFFSET ?)",
             (name, name, MAX_RUNS_PER_FEED),
         )
 
     def list_runs(self, name: str, limit: int) -> list[str]:
         """Return a feed's latest run reports as JSON, newest first."""
-        rows = self._db.execute("SELECT report FROM feed_run WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
+        rows = self._db.execute("SELECT report FROM feed_runs WHERE feed = ? ORDER BY id DESC LIMIT ?", (name, limit))
         return [row[0] for row in rows]
 
 

@@ -1,6 +1,6 @@
 """Goal room storage: entries, summaries, delivery tracking and guest links.
 
-Entries are opaque here and are interpreted by the goal rooms package. The `room` table can be rebuilt from them.
+Entries are opaque here and are interpreted by the goal rooms package. The `room_seats` table can be rebuilt from them.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class ArchivedTestimonialRow(NamedTuple):
 
 
 class GoalRoomTable:
-    """Access to the `room` and `room_*` tables."""
+    """Access to the `room_seats` and `room_*` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -85,15 +85,15 @@ class GoalRoomTable:
         """Store an entry, or add the content of one that lacked it. Return whether anything changed."""
         return bool(
             self._db.execute(
-                "INSERT INTO room_entry VALUES (?, ?, ?, ?, ?) ON CONFLICT (entry_id) DO UPDATE"
-                " SET words = excluded.words WHERE room_entry.words IS NULL AND excluded.words IS NOT NULL",
+                "INSERT INTO room_entries VALUES (?, ?, ?, ?, ?) ON CONFLICT (entry_id) DO UPDATE"
+                " SET payload = excluded.payload WHERE room_entries.payload IS NULL AND excluded.payload IS NOT NULL",
                 (entry.entry_id, room_id, entry.data, entry.content, received_ms),
             ).rowcount
         )
 
     def list_entries(self, room_id: bytes) -> list[StoredRoomEntry]:
         """Return all entries of a room in arbitrary order."""
-        rows = self._db.execute("SELECT entry_id, data, words FROM room_entry WHERE room = ?", (room_id,))
+        rows = self._db.execute("SELECT entry_id, data, payload FROM room_entries WHERE room = ?", (room_id,))
         return [StoredRoomEntry(*row) for row in rows]
 
     def get_entry_ids(self, room_id: bytes) -> dict[bytes, bool]:
@@ -101,25 +101,29 @@ class GoalRoomTable:
         return {
             entry_id: bool(has_content)
             for entry_id, has_content in self._db.execute(
-                "SELECT entry_id, words IS NOT NULL FROM room_entry WHERE room = ?", (room_id,)
+                "SELECT entry_id, payload IS NOT NULL FROM room_entries WHERE room = ?", (room_id,)
             )
         }
 
     def get_entry(self, entry_id: bytes) -> StoredRoomEntry:
         """Return an entry, which must exist."""
         return StoredRoomEntry(
-            *self._db.execute("SELECT entry_id, data, words FROM room_entry WHERE entry_id = ?", (entry_id,)).fetchone()
+            *self._db.execute(
+                "SELECT entry_id, data, payload FROM room_entries WHERE entry_id = ?", (entry_id,)
+            ).fetchone()
         )
 
     def has_entry_content(self, entry_id: bytes) -> bool:
         """Return whether an entry is stored together with its content."""
-        row = self._db.execute("SELECT words IS NOT NULL FROM room_entry WHERE entry_id = ?", (entry_id,)).fetchone()
+        row = self._db.execute(
+            "SELECT payload IS NOT NULL FROM room_entries WHERE entry_id = ?", (entry_id,)
+        ).fetchone()
         return row is not None and bool(row[0])
 
     def get_size(self, room_id: bytes) -> tuple[int, int]:
         """Return the number of entries in a room and their total size in bytes."""
         row = self._db.execute(
-            "SELECT count(*), coalesce(sum(length(data) + coalesce(length(words), 0)), 0) FROM room_entry"
+            "SELECT count(*), coalesce(sum(length(data) + coalesce(length(payload), 0)), 0) FROM room_entries"
             " WHERE room = ?",
             (room_id,),
         ).fetchone()
@@ -129,56 +133,56 @@ class GoalRoomTable:
 
     def save_summary(self, summary: RoomSummaryRow) -> None:
         """Insert or replace a participant's room summary."""
-        self._db.execute("INSERT OR REPLACE INTO room VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(summary))
+        self._db.execute("INSERT OR REPLACE INTO room_seats VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(summary))
 
     def list_summaries(self, seat: int = 0) -> list[RoomSummaryRow]:
         """Return a participant's rooms, most recently changed first."""
-        rows = self._db.execute("SELECT * FROM room WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,))
+        rows = self._db.execute("SELECT * FROM room_seats WHERE seat = ? ORDER BY changed_ms DESC, room", (seat,))
         return [RoomSummaryRow(*row) for row in rows]
 
     def count_rooms_with_member(self, since_ms: int, member_id: bytes) -> int:
         """Return the number of rooms received since *since_ms* for which a member's node holds entries."""
         row = self._db.execute(
-            "SELECT count(*) FROM room_state WHERE came_ms >= ? AND EXISTS ("
-            " SELECT 1 FROM room_handed WHERE room_handed.room = room_state.room AND member_id = ?)",
+            "SELECT count(*) FROM rooms WHERE received_ms >= ? AND EXISTS ("
+            " SELECT 1 FROM room_deliveries WHERE room_deliveries.room = rooms.room AND member_id = ?)",
             (since_ms, member_id),
         ).fetchone()
         return int(row[0])
 
     def get_received_ms(self, room_id: bytes) -> int:
         """Return when the first entry of a room was received."""
-        return int(self._db.execute("SELECT came_ms FROM room_state WHERE room = ?", (room_id,)).fetchone()[0])
+        return int(self._db.execute("SELECT received_ms FROM rooms WHERE room = ?", (room_id,)).fetchone()[0])
 
     def has_room(self, room_id: bytes) -> bool:
         """Return whether this node knows the room."""
-        return self._db.execute("SELECT 1 FROM room_state WHERE room = ?", (room_id,)).fetchone() is not None
+        return self._db.execute("SELECT 1 FROM rooms WHERE room = ?", (room_id,)).fetchone() is not None
 
     def add_room(self, room_id: bytes, received_ms: int) -> None:
         """Register a room, unless it is already known."""
-        self._db.execute("INSERT OR IGNORE INTO room_state VALUES (?, ?, 0, 0, ?, 0)", (room_id, received_ms, b""))
+        self._db.execute("INSERT OR IGNORE INTO rooms VALUES (?, ?, 0, 0, ?, 0)", (room_id, received_ms, b""))
 
     def is_removed(self, room_id: bytes) -> bool:
         """Return whether the buyer is known to have removed all of this node's participants."""
-        row = self._db.execute("SELECT put_out FROM room_state WHERE room = ?", (room_id,)).fetchone()
+        row = self._db.execute("SELECT removed FROM rooms WHERE room = ?", (room_id,)).fetchone()
         return row is not None and bool(row[0])
 
     def set_removed(self, room_id: bytes, *, is_removed: bool) -> None:
         """Record whether the buyer has removed all of this node's participants."""
-        self._db.execute("UPDATE room_state SET put_out = ? WHERE room = ?", (is_removed, room_id))
+        self._db.execute("UPDATE rooms SET removed = ? WHERE room = ?", (is_removed, room_id))
 
     def set_delivery_pending(self, room_id: bytes, *, is_pending: bool = True) -> None:
         """Record whether a room has entries that still have to be delivered."""
-        self._db.execute("UPDATE room_state SET undone = ? WHERE room = ?", (is_pending, room_id))
+        self._db.execute("UPDATE rooms SET delivery_pending = ? WHERE room = ?", (is_pending, room_id))
 
     def list_pending_deliveries(self) -> list[bytes]:
         """Return the IDs of the rooms with undelivered entries."""
-        return [row[0] for row in self._db.execute("SELECT room FROM room_state WHERE undone = 1")]
+        return [row[0] for row in self._db.execute("SELECT room FROM rooms WHERE delivery_pending = 1")]
 
     def record_entry_request(self, room_id: bytes, request_key: bytes, now_ms: int, since_ms: int) -> bool:
         """Record a request for missing entries. Return False if the same request was already made since *since_ms*."""
         return bool(
             self._db.execute(
-                "UPDATE room_state SET wanted = ?, asked_ms = ? WHERE room = ? AND (wanted <> ? OR asked_ms < ?)",
+                "UPDATE rooms SET wanted = ?, asked_ms = ? WHERE room = ? AND (wanted <> ? OR asked_ms < ?)",
                 (request_key, now_ms, room_id, request_key, since_ms),
             ).rowcount
         )
@@ -188,18 +192,18 @@ class GoalRoomTable:
     def mark_delivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> None:
         """Record that a member's node has these entries, or that they are queued for it."""
         rows = ((room_id, member_id, entry_id) for entry_id in entry_ids)
-        self._db.executemany("INSERT OR IGNORE INTO room_handed VALUES (?, ?, ?)", rows)
+        self._db.executemany("INSERT OR IGNORE INTO room_deliveries VALUES (?, ?, ?)", rows)
 
     def mark_undelivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> None:
         """Record that a member's node has lost these entries."""
         self._db.executemany(
-            "DELETE FROM room_handed WHERE room = ? AND member_id = ? AND entry_id = ?",
+            "DELETE FROM room_deliveries WHERE room = ? AND member_id = ? AND entry_id = ?",
             ((room_id, member_id, entry_id) for entry_id in entry_ids),
         )
 
     def filter_undelivered(self, room_id: bytes, member_id: bytes, entry_ids: Iterable[bytes]) -> frozenset[bytes]:
         """Return the entries that a member's node neither has nor is about to receive."""
-        sql = "SELECT 1 FROM room_handed WHERE room = ? AND member_id = ? AND entry_id = ?"
+        sql = "SELECT 1 FROM room_deliveries WHERE room = ? AND member_id = ? AND entry_id = ?"
         return frozenset(
             entry_id
             for entry_id in entry_ids
@@ -208,45 +212,45 @@ class GoalRoomTable:
 
     def list_holders(self, room_id: bytes) -> list[bytes]:
         """Return the members whose nodes have entries of a room."""
-        rows = self._db.execute("SELECT DISTINCT member_id FROM room_handed WHERE room = ? ORDER BY 1", (room_id,))
+        rows = self._db.execute("SELECT DISTINCT member_id FROM room_deliveries WHERE room = ? ORDER BY 1", (room_id,))
         return [row[0] for row in rows]
 
     def get_thread_cursor(self, thread_id: bytes) -> int:
         """Return the sequence number of the last processed message of a thread, or 0."""
-        row = self._db.execute("SELECT taken FROM room_thread WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._db.execute("SELECT taken FROM room_threads WHERE thread = ?", (thread_id,)).fetchone()
         return 0 if row is None else int(row[0])
 
     def set_thread_cursor(self, thread_id: bytes, seq: int) -> None:
         """Record the sequence number of the last processed message of a thread."""
-        self._db.execute("INSERT OR REPLACE INTO room_thread VALUES (?, ?)", (thread_id, seq))
+        self._db.execute("INSERT OR REPLACE INTO room_threads VALUES (?, ?)", (thread_id, seq))
 
     # Guests
 
     def save_guest(self, guest: RoomGuestRow) -> None:
         """Store a guest's access token, replacing an earlier one for the same seat."""
-        self._db.execute("DELETE FROM room_guest WHERE room = ? AND seat = ?", (guest.room_id, guest.seat))
-        self._db.execute("INSERT INTO room_guest VALUES (?, ?, ?, ?, ?)", astuple(guest))
+        self._db.execute("DELETE FROM room_guests WHERE room = ? AND seat = ?", (guest.room_id, guest.seat))
+        self._db.execute("INSERT INTO room_guests VALUES (?, ?, ?, ?, ?)", astuple(guest))
 
     def get_guest(self, token_hash: bytes) -> RoomGuestRow | None:
         """Return the guest with this token hash, or None."""
-        row = self._db.execute("SELECT * FROM room_guest WHERE link_hash = ?", (token_hash,)).fetchone()
+        row = self._db.execute("SELECT * FROM room_guests WHERE link_hash = ?", (token_hash,)).fetchone()
         return None if row is None else RoomGuestRow(*row)
 
     def list_guests(self, room_id: bytes) -> list[RoomGuestRow]:
         """Return this node's guests in a room."""
-        rows = self._db.execute("SELECT * FROM room_guest WHERE room = ? ORDER BY seat", (room_id,))
+        rows = self._db.execute("SELECT * FROM room_guests WHERE room = ? ORDER BY seat", (room_id,))
         return [RoomGuestRow(*row) for row in rows]
 
     def list_guest_summaries(self) -> list[RoomSummaryRow]:
         """Return the room summaries of all guests of this node, most recently changed first."""
-        rows = self._db.execute("SELECT * FROM room WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat")
+        rows = self._db.execute("SELECT * FROM room_seats WHERE seat <> 0 ORDER BY changed_ms DESC, room, seat")
         return [RoomSummaryRow(*row) for row in rows]
 
     def count_guest_rooms(self, since_ms: int) -> int:
         """Return the number of rooms that this node's guests have opened since *since_ms*."""
         row = self._db.execute(
-            "SELECT count(*) FROM room JOIN room_state USING (room)"
-            " WHERE seat <> 0 AND role = 'buyer' AND came_ms >= ?",
+            "SELECT count(*) FROM room_seats JOIN rooms USING (room)"
+            " WHERE seat <> 0 AND role = 'buyer' AND received_ms >= ?",
             (since_ms,),
         ).fetchone()
         return int(row[0])
@@ -255,50 +259,64 @@ class GoalRoomTable:
 
     def set_linked_orders(self, room_id: bytes, orders: Iterable[RoomOrderRow]) -> None:
         """Replace the set of this node's orders that are linked to a room."""
-        self._db.execute("DELETE FROM room_order WHERE room = ?", (room_id,))
-        self._db.executemany("INSERT INTO room_order VALUES (?, ?, ?, ?, ?, ?)", orders)
+        self._db.execute("DELETE FROM room_orders WHERE room = ?", (room_id,))
+        self._db.executemany("INSERT INTO room_orders VALUES (?, ?, ?, ?, ?, ?)", orders)
 
     def list_changed_orders(self) -> list[RoomOrderRow]:
         """Return the linked orders whose status differs from the one last reported to their room."""
         rows = self._db.execute(
-            "SELECT room_order.* FROM room_order JOIN trade USING (thread, side)"
-            " WHERE trade.status <> room_order.status ORDER BY room, seat, key"
+            "SELECT room_orders.* FROM room_orders JOIN orders USING (thread, side)"
+            " WHERE orders.status <> room_orders.status ORDER BY room, seat, key"
         )
         return [RoomOrderRow(*row) for row in rows]
 
     def unlink_orders(self, room_id: bytes, seat: int) -> None:
         """Stop reporting a participant's orders to a room."""
-        self._db.execute("DELETE FROM room_order WHERE room = ? AND seat = ?", (room_id, seat))
+        self._db.execute("DELETE FROM room_orders WHERE room = ? AND seat = ?", (room_id, seat))
 
     # Reminders
 
     def set_reminder(self, room_id: bytes, seat: int, at_ms: int | None) -> None:
         """Set a participant's next reminder time for a room, or clear it with None."""
-        self._db.execute("DELETE FROM room_date WHERE room = ? AND seat = ?", (room_id, seat))
+        self._db.execute("DELETE FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat))
         if at_ms is not None:
-            self._db.execute("INSERT INTO room_date VALUES (?, ?, ?)", (room_id, seat, at_ms))
+            self._db.execute("INSERT INTO room_reminders VALUES (?, ?, ?)", (room_id, seat, at_ms))
 
     def get_reminder_ms(self, room_id: bytes, seat: int) -> int | None:
         """Return a participant's next reminder time for a room, or None."""
-        row = self._db.execute("SELECT at_ms FROM room_date WHERE room = ? AND seat = ?", (room_id, seat)).fetchone()
+        row = self._db.execute(
+            "SELECT at_ms FROM room_reminders WHERE room = ? AND seat = ?", (room_id, seat)
+        ).fetchone()
         return None if row is None else int(row[0])
 
     def list_due_reminders(self, now_ms: int) -> list[tuple[bytes, int, int]]:
         """Return (room ID, seat, due time) for all due reminders."""
-        rows = self._db.execute("SELECT room, seat, at_ms FROM room_date WHERE at_ms <= ? ORDER BY at_ms", (now_ms,))
+        rows = self._db.execute(
+            "SELECT room, seat, at_ms FROM room_reminders WHERE at_ms <= ? ORDER BY at_ms", (now_ms,)
+        )
         return [(room_id, seat, at_ms) for room_id, seat, at_ms in rows]
 
     # Deletion
 
     def delete_room(self, room_id: bytes) -> None:
         """Delete all data of a room. Its direct messages are deleted separately."""
-        for table in ("room_entry", "room", "room_handed", "room_guest", "room_order", "room_date", "room_state"):
+        for table in (
+            "room_entries",
+            "room_seats",
+            "room_deliveries",
+            "room_guests",
+            "room_orders",
+            "room_reminders",
+            "rooms",
+        ):
             self._db.execute(f"DELETE FROM {table} WHERE room = ?", (room_id,))
 
     def archive_testimonial(self, testimonial: ArchivedTestimonialRow) -> None:
         """Retain a testimonial from a deleted room."""
-        self._db.execute("INSERT OR REPLACE INTO room_reference VALUES (?, ?, ?)", testimonial)
+        self._db.execute("INSERT OR REPLACE INTO room_testimonials VALUES (?, ?, ?)", testimonial)
 
     def list_archived_testimonials(self) -> list[ArchivedTestimonialRow]:
         """Return the testimonials retained from deleted rooms."""
-        return [ArchivedTestimonialRow(*row) for row in self._db.execute("SELECT * FROM room_reference ORDER BY key")]
+        return [
+            ArchivedTestimonialRow(*row) for row in self._db.execute("SELECT * FROM room_testimonials ORDER BY key")
+        ]

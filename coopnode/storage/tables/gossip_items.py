@@ -29,7 +29,7 @@ class StoredItem:
 
 
 class GossipItemTable:
-    """Access to the `item` and `evidence` tables, and to the frontier hash that nodes compare."""
+    """Access to the `gossip_items` and `equivocation_evidence` tables, and to the frontier hash that nodes compare."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -50,22 +50,23 @@ class GossipItemTable:
         topic: bytes | None = None,
     ) -> int:
         """Store an item, replacing the one in its slot, and return its seq. *topic* groups ballots by proposal."""
-        self._connection.execute("DELETE FROM item WHERE kind = ? AND slot = ?", (kind.value, slot))
+        self._connection.execute("DELETE FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot))
         cursor = self._connection.execute(
-            "INSERT INTO item (kind, slot, item_id, member_id, topic, data, received_ms) VALUES (?,?,?,?,?,?,?)",
+            "INSERT INTO gossip_items (kind, slot, item_id, member_id, topic, data, received_ms) VALUES "
+            "(?,?,?,?,?,?,?)",
             (kind.value, slot, item_id, member_id, topic, data, received_ms),
         )
         return cursor.lastrowid or 0
 
     def delete(self, item_id: bytes) -> None:
         """Delete an item that is no longer valid."""
-        self._connection.execute("DELETE FROM item WHERE item_id = ?", (item_id,))
+        self._connection.execute("DELETE FROM gossip_items WHERE item_id = ?", (item_id,))
         self._frontier = None
 
     def get_by_slot(self, kind: ItemKind, slot: bytes) -> bytes | None:
         """Return the encoded item in a slot, or None."""
         row = self._connection.execute(
-            "SELECT data FROM item WHERE kind = ? AND slot = ?", (kind.value, slot)
+            "SELECT data FROM gossip_items WHERE kind = ? AND slot = ?", (kind.value, slot)
         ).fetchone()
         return None if row is None else bytes(row[0])
 
@@ -75,12 +76,14 @@ class GossipItemTable:
 
     def get_member_id(self, item_id: bytes) -> bytes | None:
         """Return the member that an item belongs to, or None if the item is unknown."""
-        row = self._connection.execute("SELECT member_id FROM item WHERE item_id = ?", (item_id,)).fetchone()
+        row = self._connection.execute("SELECT member_id FROM gossip_items WHERE item_id = ?", (item_id,)).fetchone()
         return None if row is None else bytes(row[0])
 
     def contains(self, item_id: bytes) -> bool:
         """Return whether the item with this ID is stored."""
-        return self._connection.execute("SELECT 1 FROM item WHERE item_id = ?", (item_id,)).fetchone() is not None
+        return (
+            self._connection.execute("SELECT 1 FROM gossip_items WHERE item_id = ?", (item_id,)).fetchone() is not None
+        )
 
     def list_after(self, seq: int, limit: int) -> list[StoredItem]:
         """Return up to *limit* items that arrived after *seq*, in order."""
@@ -100,32 +103,33 @@ class GossipItemTable:
     def get_last_topic_seq(self, topic: bytes) -> int:
         """Return the seq of the latest statement under *topic*, or 0."""
         row = self._connection.execute(
-            "SELECT coalesce(max(seq), 0) FROM item WHERE kind = ? AND topic = ?", (ItemKind.STATEMENT.value, topic)
+            "SELECT coalesce(max(seq), 0) FROM gossip_items WHERE kind = ? AND topic = ?",
+            (ItemKind.STATEMENT.value, topic),
         ).fetchone()
         return int(row[0])
 
     def get_last_seq(self) -> int:
         """Return the highest seq ever assigned, or 0."""
-        row = self._connection.execute("SELECT seq FROM sqlite_sequence WHERE name = 'item'").fetchone()
+        row = self._connection.execute("SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'").fetchone()
         return 0 if row is None else int(row[0])
 
     def advance_seq(self) -> None:
         """Consume a seq for a change that is not an item, so that peers' cursors advance with all stored data."""
-        self._connection.execute("UPDATE sqlite_sequence SET seq = seq + 1 WHERE name = 'item'")
+        self._connection.execute("UPDATE sqlite_sequence SET seq = seq + 1 WHERE name = 'gossip_items'")
 
     def skip_seqs(self, count: int) -> None:
         """Skip *count* sequence numbers without changing the age of our cursors into other nodes."""
-        self._connection.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'item'", (count,))
-        self._connection.execute("UPDATE cursor SET own_seq = own_seq + ?", (count,))
+        self._connection.execute("UPDATE sqlite_sequence SET seq = seq + ? WHERE name = 'gossip_items'", (count,))
+        self._connection.execute("UPDATE peer_cursors SET own_seq = own_seq + ?", (count,))
 
     def get_last_received_ms(self) -> int:
         """Return the arrival time of the newest stored item, or 0."""
-        row = self._connection.execute("SELECT received_ms FROM item ORDER BY seq DESC LIMIT 1").fetchone()
+        row = self._connection.execute("SELECT received_ms FROM gossip_items ORDER BY seq DESC LIMIT 1").fetchone()
         return 0 if row is None else int(row[0])
 
     def count(self) -> int:
         """Return the number of stored items."""
-        return int(self._connection.execute("SELECT count(*) FROM item").fetchone()[0])
+        return int(self._connection.execute("SELECT count(*) FROM gossip_items").fetchone()[0])
 
     def get_frontier(self) -> bytes:
         """Return the hash of all sorted item IDs.
@@ -135,27 +139,29 @@ class GossipItemTable:
         # Every insert raises the seq and every delete lowers the count, even when made by another connection.
         state = (self.get_last_seq(), self.count())
         if self._frontier is None or self._frontier[0] != state:
-            rows = self._connection.execute("SELECT item_id FROM item ORDER BY item_id")
+            rows = self._connection.execute("SELECT item_id FROM gossip_items ORDER BY item_id")
             self._frontier = (state, hashlib.sha256(b"".join(row[0] for row in rows)).digest())
         return self._frontier[1]
 
     def list_ids(self) -> list[bytes]:
         """Return the sorted IDs of all items, from which the frontier is computed."""
-        return [row[0] for row in self._connection.execute("SELECT item_id FROM item ORDER BY item_id")]
+        return [row[0] for row in self._connection.execute("SELECT item_id FROM gossip_items ORDER BY item_id")]
 
     def add_evidence(self, slot: bytes, pair: Iterable[bytes], received_ms: int) -> None:
         """Store two conflicting signed objects as evidence of equivocation."""
         first, second = sorted(pair)
         self._connection.execute(
-            "INSERT OR IGNORE INTO evidence VALUES (?, ?, ?, ?)", (slot, first, second, received_ms)
+            "INSERT OR IGNORE INTO equivocation_evidence VALUES (?, ?, ?, ?)", (slot, first, second, received_ms)
         )
 
     def list_evidence(self) -> list[tuple[bytes, bytes]]:
         """Return all pairs of conflicting objects."""
-        return [(bytes(a), bytes(b)) for a, b in self._connection.execute("SELECT first, second FROM evidence")]
+        return [
+            (bytes(a), bytes(b)) for a, b in self._connection.execute("SELECT first, second FROM equivocation_evidence")
+        ]
 
     def _select(self, where: str, values: tuple[object, ...]) -> Iterator[StoredItem]:
         for seq, kind, item_id, data, received_ms in self._connection.execute(
-            f"SELECT seq, kind, item_id, data, received_ms FROM item {where}", values
+            f"SELECT seq, kind, item_id, data, received_ms FROM gossip_items {where}", values
         ).fetchall():
             yield StoredItem(seq, ItemKind(kind), item_id, data, received_ms)

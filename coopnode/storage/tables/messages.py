@@ -44,7 +44,7 @@ class StoredMessage(NamedTuple):
 
 
 class MessageTable:
-    """Access to the `letter`, `outgoing`, `receipt` and `forgotten` tables."""
+    """Access to the `messages`, `outbox`, `receipts` and `deleted_threads` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -63,7 +63,8 @@ class MessageTable:
     ) -> int:
         """Insert a message at an unused position, and return its local sequence number."""
         cursor = self._db.execute(
-            "INSERT INTO letter (thread, author, number, letter_id, data, private, at_ms) VALUES (?, ?, ?, ?, ?, ?, ?)",
+            "INSERT INTO messages (thread, author, number, message_id, data, private, at_ms) VALUES (?, ?, ?, "
+            "?, ?, ?, ?)",
             (thread_id, author, number, message_id, data, private, at_ms),
         )
         return cursor.lastrowid or 0
@@ -71,13 +72,16 @@ class MessageTable:
     def get_id_at(self, thread_id: bytes, author: bytes, number: int) -> bytes | None:
         """Return the ID of an author's message with this number in a thread, or None."""
         row = self._db.execute(
-            "SELECT letter_id FROM letter WHERE thread = ? AND author = ? AND number = ?", (thread_id, author, number)
+            "SELECT message_id FROM messages WHERE thread = ? AND author = ? AND number = ?",
+            (thread_id, author, number),
         ).fetchone()
         return None if row is None else bytes(row[0])
 
     def get(self, message_id: bytes) -> StoredMessage | None:
         """Return a message with its private part, or None."""
-        row = self._db.execute("SELECT data, private, at_ms FROM letter WHERE letter_id = ?", (message_id,)).fetchone()
+        row = self._db.execute(
+            "SELECT data, private, at_ms FROM messages WHERE message_id = ?", (message_id,)
+        ).fetchone()
         return None if row is None else StoredMessage(*row)
 
     def list_thread(
@@ -89,7 +93,7 @@ class MessageTable:
         were lost and delivered again.
         """
         rows = self._db.execute(
-            "SELECT data FROM letter WHERE thread = ? AND at_ms < ? AND id < ? ORDER BY author, number",
+            "SELECT data FROM messages WHERE thread = ? AND at_ms < ? AND id < ? ORDER BY author, number",
             (thread_id, stored_before_ms, before_seq),
         )
         return [row[0] for row in rows]
@@ -97,16 +101,16 @@ class MessageTable:
     def list_after(self, thread_id: bytes, seq: int) -> list[tuple[int, bytes]]:
         """Return (sequence number, message) for a thread's messages stored after *seq*."""
         return list(
-            self._db.execute("SELECT id, data FROM letter WHERE thread = ? AND id > ? ORDER BY id", (thread_id, seq))
+            self._db.execute("SELECT id, data FROM messages WHERE thread = ? AND id > ? ORDER BY id", (thread_id, seq))
         )
 
     def get_last_seq(self) -> int:
         """Return the sequence number of the latest message, or 0."""
-        return int(self._db.execute("SELECT coalesce(max(id), 0) FROM letter").fetchone()[0])
+        return int(self._db.execute("SELECT coalesce(max(id), 0) FROM messages").fetchone()[0])
 
     def get_last_activity_ms(self, thread_id: bytes) -> int:
         """Return when a thread's latest message was stored, or 0 if it has none."""
-        row = self._db.execute("SELECT coalesce(max(at_ms), 0) FROM letter WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._db.execute("SELECT coalesce(max(at_ms), 0) FROM messages WHERE thread = ?", (thread_id,)).fetchone()
         return int(row[0])
 
     def list_ids_with_member(self, member_id: bytes, since_ms: int) -> list[bytes]:
@@ -115,10 +119,10 @@ class MessageTable:
         Recipients are found through `receipt` and `outgoing`, and senders through the author column.
         """
         rows = self._db.execute(
-            "SELECT letter_id FROM letter WHERE at_ms >= ? AND thread IN ("
-            " SELECT thread FROM letter WHERE author BETWEEN ? AND ?"
-            " UNION SELECT thread FROM letter JOIN receipt USING (letter_id) WHERE receipt.member_id = ?"
-            " UNION SELECT thread FROM letter JOIN outgoing USING (letter_id) WHERE outgoing.member_id = ?"
+            "SELECT message_id FROM messages WHERE at_ms >= ? AND thread IN ("
+            " SELECT thread FROM messages WHERE author BETWEEN ? AND ?"
+            " UNION SELECT thread FROM messages JOIN receipts USING (message_id) WHERE receipts.member_id = ?"
+            " UNION SELECT thread FROM messages JOIN outbox USING (message_id) WHERE outbox.member_id = ?"
             ") ORDER BY thread, id",
             (since_ms, member_id + b"\0", member_id + b"\xff", member_id, member_id),
         )
@@ -126,13 +130,13 @@ class MessageTable:
 
     def delete(self, message_id: bytes) -> None:
         """Delete a message that the recipient rejected because another message has its position."""
-        for table in ("letter", "outgoing"):
-            self._db.execute(f"DELETE FROM {table} WHERE letter_id = ?", (message_id,))
+        for table in ("messages", "outbox"):
+            self._db.execute(f"DELETE FROM {table} WHERE message_id = ?", (message_id,))
 
     def erase_private_parts(self, thread_id: bytes) -> int:
         """Erase the private parts of a thread's messages, and return how many there were."""
         return self._db.execute(
-            "UPDATE letter SET private = NULL WHERE thread = ? AND private IS NOT NULL", (thread_id,)
+            "UPDATE messages SET private = NULL WHERE thread = ? AND private IS NOT NULL", (thread_id,)
         ).rowcount
 
     def delete_thread(self, thread_id: bytes) -> None:
@@ -140,23 +144,24 @@ class MessageTable:
 
         The opaque thread ID remains as a tombstone, so that late messages are discarded.
         """
-        for table in ("outgoing", "receipt"):
+        for table in ("outbox", "receipts"):
             self._db.execute(
-                f"DELETE FROM {table} WHERE letter_id IN (SELECT letter_id FROM letter WHERE thread = ?)", (thread_id,)
+                f"DELETE FROM {table} WHERE message_id IN (SELECT message_id FROM messages WHERE thread = ?)",
+                (thread_id,),
             )
-        self._db.execute("DELETE FROM letter WHERE thread = ?", (thread_id,))
-        self._db.execute("INSERT OR IGNORE INTO forgotten VALUES (?)", (thread_id,))
+        self._db.execute("DELETE FROM messages WHERE thread = ?", (thread_id,))
+        self._db.execute("INSERT OR IGNORE INTO deleted_threads VALUES (?)", (thread_id,))
 
     def is_thread_deleted(self, thread_id: bytes) -> bool:
         """Return whether a thread has a tombstone."""
-        return self._db.execute("SELECT 1 FROM forgotten WHERE thread = ?", (thread_id,)).fetchone() is not None
+        return self._db.execute("SELECT 1 FROM deleted_threads WHERE thread = ?", (thread_id,)).fetchone() is not None
 
     # Outbox
 
     def enqueue(self, message_id: bytes, member_id: bytes, now_ms: int, receipt: bytes | None = None) -> None:
         """Add a message or receipt to the outbox, unless it is already queued."""
         self._db.execute(
-            "INSERT OR IGNORE INTO outgoing VALUES (?, ?, ?, ?, 0, 0, 0, '')", (message_id, member_id, receipt, now_ms)
+            "INSERT OR IGNORE INTO outbox VALUES (?, ?, ?, ?, 0, 0, 0, '')", (message_id, member_id, receipt, now_ms)
         )
 
     def requeue(self, message_id: bytes, member_id: bytes, now_ms: int) -> None:
@@ -165,7 +170,7 @@ class MessageTable:
         Relay copies are disregarded, as the key may be gone too.
         """
         self._db.execute(
-            "INSERT INTO outgoing VALUES (?, ?, NULL, ?, 0, 0, 0, '') ON CONFLICT (letter_id, member_id)"
+            "INSERT INTO outbox VALUES (?, ?, NULL, ?, 0, 0, 0, '') ON CONFLICT (message_id, member_id)"
             " DO UPDATE SET receipt = NULL, next_ms = 0, relayed = 0",
             (message_id, member_id, now_ms),
         )
@@ -176,7 +181,7 @@ class MessageTable:
         An attempt scheduled after *latest_ms* means that the clock was set back, and counts as due.
         """
         rows = self._db.execute(
-            "SELECT member_id FROM outgoing WHERE next_ms <= ? OR next_ms > ?"
+            "SELECT member_id FROM outbox WHERE next_ms <= ? OR next_ms > ?"
             " GROUP BY member_id ORDER BY min(next_ms), min(since_ms)",
             (now_ms, latest_ms),
         )
@@ -185,7 +190,7 @@ class MessageTable:
     def list_due(self, member_id: bytes, now_ms: int, latest_ms: int, limit: int) -> list[OutboxEntry]:
         """Return the due outbox entries for a member, oldest first."""
         rows = self._db.execute(
-            "SELECT * FROM outgoing WHERE member_id = ? AND (next_ms <= ? OR next_ms > ?)"
+            "SELECT * FROM outbox WHERE member_id = ? AND (next_ms <= ? OR next_ms > ?)"
             " ORDER BY since_ms, rowid LIMIT ?",
             (member_id, now_ms, latest_ms, limit),
         )
@@ -193,29 +198,29 @@ class MessageTable:
 
     def get_next_due_ms(self) -> int | None:
         """Return when the next attempt is due, or None if the outbox is empty."""
-        due_ms: int | None = self._db.execute("SELECT min(next_ms) FROM outgoing").fetchone()[0]
+        due_ms: int | None = self._db.execute("SELECT min(next_ms) FROM outbox").fetchone()[0]
         return due_ms
 
     def list_unacknowledged(self, thread_id: bytes | None = None) -> list[OutboxEntry]:
         """Return the sent messages without a receipt, oldest first, optionally only those of one thread."""
-        condition = "" if thread_id is None else "AND letter_id IN (SELECT letter_id FROM letter WHERE thread = ?)"
+        condition = "" if thread_id is None else "AND message_id IN (SELECT message_id FROM messages WHERE thread = ?)"
         rows = self._db.execute(
-            f"SELECT * FROM outgoing WHERE receipt IS NULL {condition} ORDER BY since_ms, rowid",
+            f"SELECT * FROM outbox WHERE receipt IS NULL {condition} ORDER BY since_ms, rowid",
             () if thread_id is None else (thread_id,),
         )
         return [OutboxEntry(*row) for row in rows]
 
     def get_backlog(self) -> tuple[int, int]:
         """Return the number of unacknowledged messages and when the oldest was queued, or (0, 0)."""
-        row = self._db.execute("SELECT count(*), coalesce(min(since_ms), 0) FROM outgoing WHERE receipt IS NULL")
+        row = self._db.execute("SELECT count(*), coalesce(min(since_ms), 0) FROM outbox WHERE receipt IS NULL")
         count, since_ms = row.fetchone()
         return count, since_ms
 
     def reschedule(self, entries: Iterable[OutboxEntry]) -> None:
         """Record failed attempts and the time of the next ones."""
         self._db.executemany(
-            "UPDATE outgoing SET next_ms = ?, tries = ?, relayed = ?, trouble = ?"
-            " WHERE letter_id = ? AND member_id = ?",
+            "UPDATE outbox SET next_ms = ?, attempts = ?, relayed = ?, last_error = ?"
+            " WHERE message_id = ? AND member_id = ?",
             (
                 (
                     entry.next_attempt_ms,
@@ -231,17 +236,17 @@ class MessageTable:
 
     def retry_now(self, member_id: bytes) -> int:
         """Make all entries for a member due immediately, and return their number."""
-        return self._db.execute("UPDATE outgoing SET next_ms = 0 WHERE member_id = ?", (member_id,)).rowcount
+        return self._db.execute("UPDATE outbox SET next_ms = 0 WHERE member_id = ?", (member_id,)).rowcount
 
     def mark_delivered(self, message_id: bytes, member_id: bytes, receipt: bytes | None) -> None:
         """Remove an entry from the outbox, and store the *receipt* if there is one."""
-        self._db.execute("DELETE FROM outgoing WHERE letter_id = ? AND member_id = ?", (message_id, member_id))
+        self._db.execute("DELETE FROM outbox WHERE message_id = ? AND member_id = ?", (message_id, member_id))
         if receipt is not None:
-            self._db.execute("INSERT OR IGNORE INTO receipt VALUES (?, ?, ?)", (message_id, member_id, receipt))
+            self._db.execute("INSERT OR IGNORE INTO receipts VALUES (?, ?, ?)", (message_id, member_id, receipt))
 
     def get_receipt(self, message_id: bytes, member_id: bytes) -> bytes | None:
         """Return a member's receipt for a message, or None."""
         row = self._db.execute(
-            "SELECT data FROM receipt WHERE letter_id = ? AND member_id = ?", (message_id, member_id)
+            "SELECT data FROM receipts WHERE message_id = ? AND member_id = ?", (message_id, member_id)
         ).fetchone()
         return None if row is None else bytes(row[0])

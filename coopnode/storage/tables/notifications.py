@@ -48,7 +48,7 @@ class NotificationRow:
 
 
 class NotificationTable:
-    """Access to the `notice`, `guest_link`, `reader_asked` and `reply` tables."""
+    """Access to the `notifications`, `guest_links`, `email_confirmation_requests` and `saved_replies` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -60,14 +60,15 @@ class NotificationTable:
         if channels:
             delivered_flags = (channel not in channels for channel in DeliveryChannel)
             self._db.execute(
-                "INSERT INTO notice (thread, side, step, at_ms, seen, posted, mailed) VALUES (?, ?, ?, ?, ?, ?, ?)",
+                "INSERT INTO notifications (thread, side, step, at_ms, seen, posted, mailed) VALUES (?, ?, ?, "
+                "?, ?, ?, ?)",
                 (thread_id, side, event_kind, at_ms, *delivered_flags),
             )
 
     def has_unseen(self, thread_id: bytes, side: str, event_kind: str) -> bool:
         """Return whether an unseen notification of this kind exists for the order."""
         row = self._db.execute(
-            "SELECT 1 FROM notice WHERE thread = ? AND side = ? AND step = ? AND seen = 0",
+            "SELECT 1 FROM notifications WHERE thread = ? AND side = ? AND step = ? AND seen = 0",
             (thread_id, side, event_kind),
         ).fetchone()
         return row is not None
@@ -76,24 +77,24 @@ class NotificationTable:
         """Return the notifications since *since_ms* that have not been delivered through a channel, oldest first."""
         condition = f"NOT {channel.value} AND at_ms >= ?"
         rows = self._db.execute(
-            f"SELECT id, thread, side, step, at_ms FROM notice WHERE {condition} ORDER BY at_ms, id LIMIT ?",
+            f"SELECT id, thread, side, step, at_ms FROM notifications WHERE {condition} ORDER BY at_ms, id LIMIT ?",
             (since_ms, limit),
         )
         return [NotificationRow(*row) for row in rows]
 
     def mark_delivered(self, notification_id: int, channel: DeliveryChannel) -> None:
         """Mark a notification as delivered through a channel, and delete it once all channels are done."""
-        self._db.execute(f"UPDATE notice SET {channel.value} = 1 WHERE id = ?", (notification_id,))
-        self._db.execute(f"DELETE FROM notice WHERE id = ? AND {_ALL_DELIVERED_SQL}", (notification_id,))
+        self._db.execute(f"UPDATE notifications SET {channel.value} = 1 WHERE id = ?", (notification_id,))
+        self._db.execute(f"DELETE FROM notifications WHERE id = ? AND {_ALL_DELIVERED_SQL}", (notification_id,))
 
     def mark_seen(self, thread_id: bytes, side: str) -> int:
         """Mark an order's notifications as seen, and return how many were unseen."""
         unseen_count = self._db.execute(
-            "UPDATE notice SET seen = 1 WHERE thread = ? AND side = ? AND seen = 0", (thread_id, side)
+            "UPDATE notifications SET seen = 1 WHERE thread = ? AND side = ? AND seen = 0", (thread_id, side)
         ).rowcount
         if unseen_count:
             self._db.execute(
-                f"DELETE FROM notice WHERE thread = ? AND side = ? AND {_ALL_DELIVERED_SQL}", (thread_id, side)
+                f"DELETE FROM notifications WHERE thread = ? AND side = ? AND {_ALL_DELIVERED_SQL}", (thread_id, side)
             )
         return unseen_count
 
@@ -102,81 +103,87 @@ class NotificationTable:
         events: defaultdict[bytes, list[str]] = defaultdict(list)
         condition = f"thread IN ({', '.join('?' * len(thread_ids))}) AND side = ? AND seen = 0"
         for thread_id, event_kind in self._db.execute(
-            f"SELECT thread, step FROM notice WHERE {condition} ORDER BY id", (*thread_ids, side)
+            f"SELECT thread, step FROM notifications WHERE {condition} ORDER BY id", (*thread_ids, side)
         ):
             events[thread_id].append(event_kind)
         return dict(events)
 
     def withdraw(self, thread_id: bytes, side: str, event_kind: str) -> None:
         """Delete the notifications of an event that has been responded to."""
-        self._db.execute("DELETE FROM notice WHERE thread = ? AND side = ? AND step = ?", (thread_id, side, event_kind))
+        self._db.execute(
+            "DELETE FROM notifications WHERE thread = ? AND side = ? AND step = ?", (thread_id, side, event_kind)
+        )
 
     def delete_for_order(self, thread_id: bytes, side: str) -> None:
         """Delete one side's notifications for an order."""
-        self._db.execute("DELETE FROM notice WHERE thread = ? AND side = ?", (thread_id, side))
+        self._db.execute("DELETE FROM notifications WHERE thread = ? AND side = ?", (thread_id, side))
 
     def delete_before(self, at_ms: int) -> None:
         """Delete notifications older than *at_ms*."""
-        self._db.execute("DELETE FROM notice WHERE at_ms < ?", (at_ms,))
+        self._db.execute("DELETE FROM notifications WHERE at_ms < ?", (at_ms,))
 
     # Guest order links
 
     def save_guest_token(self, cart_id: bytes, encrypted_token: bytes, consent: GuestEmailConsent) -> None:
         """Store a guest's encrypted access token, for the order link in emails."""
         self._db.execute(
-            "INSERT OR REPLACE INTO guest_link (cart_id, sealed, hears) VALUES (?, ?, ?)",
+            "INSERT OR REPLACE INTO guest_links (cart_id, sealed, email_status) VALUES (?, ?, ?)",
             (cart_id, encrypted_token, consent),
         )
 
     def get_email_consent(self, cart_id: bytes | None) -> GuestEmailConsent:
         """Return whether the guest with this cart receives emails."""
-        row = self._db.execute("SELECT hears FROM guest_link WHERE cart_id = ?", (cart_id,)).fetchone()
+        row = self._db.execute("SELECT email_status FROM guest_links WHERE cart_id = ?", (cart_id,)).fetchone()
         return GuestEmailConsent.NONE if row is None else GuestEmailConsent(row[0])
 
     def confirm_guest_email(self, cart_id: bytes) -> None:
         """Record that a guest has confirmed their email address."""
-        self._db.execute("UPDATE guest_link SET hears = ? WHERE cart_id = ?", (GuestEmailConsent.CONFIRMED, cart_id))
+        self._db.execute(
+            "UPDATE guest_links SET email_status = ? WHERE cart_id = ?", (GuestEmailConsent.CONFIRMED, cart_id)
+        )
 
     def get_guest_token(self, cart_id: bytes) -> bytes | None:
         """Return a guest's encrypted access token, or None."""
-        row = self._db.execute("SELECT sealed FROM guest_link WHERE cart_id = ?", (cart_id,)).fetchone()
+        row = self._db.execute("SELECT sealed FROM guest_links WHERE cart_id = ?", (cart_id,)).fetchone()
         return None if row is None else bytes(row[0])
 
     def delete_orphaned_tokens(self) -> None:
         """Delete the access tokens whose orders no longer exist."""
         self._db.execute(
-            "DELETE FROM guest_link WHERE cart_id NOT IN (SELECT cart_id FROM trade WHERE cart_id IS NOT NULL)"
+            "DELETE FROM guest_links WHERE cart_id NOT IN (SELECT cart_id FROM orders WHERE cart_id IS NOT NULL)"
         )
 
     # Rate limit for confirmation emails
 
     def count_confirmation_emails(self, address_key: str, since_ms: int) -> int:
         """Return the number of confirmation emails sent since *since_ms* to the address identified by *address_key*."""
-        condition = "reader = ? AND at_ms >= ?"
+        condition = "recipient = ? AND at_ms >= ?"
         return int(
             self._db.execute(
-                f"SELECT count(*) FROM reader_asked WHERE {condition}", (address_key, since_ms)
+                f"SELECT count(*) FROM email_confirmation_requests WHERE {condition}", (address_key, since_ms)
             ).fetchone()[0]
         )
 
     def prune_confirmation_emails(self, before_ms: int) -> None:
         """Delete the records of confirmation emails sent before *before_ms*."""
-        self._db.execute("DELETE FROM reader_asked WHERE at_ms < ?", (before_ms,))
+        self._db.execute("DELETE FROM email_confirmation_requests WHERE at_ms < ?", (before_ms,))
 
     def record_confirmation_email(self, address_key: str, at_ms: int) -> None:
         """Record that a confirmation email was sent."""
-        self._db.execute("INSERT OR REPLACE INTO reader_asked (reader, at_ms) VALUES (?, ?)", (address_key, at_ms))
+        self._db.execute(
+            "INSERT OR REPLACE INTO email_confirmation_requests (recipient, at_ms) VALUES (?, ?)", (address_key, at_ms)
+        )
 
     # Saved replies
 
     def get_replies(self) -> dict[str, str]:
         """Return all saved replies by name."""
-        return dict(self._db.execute("SELECT name, text FROM reply ORDER BY name COLLATE NOCASE"))
+        return dict(self._db.execute("SELECT name, text FROM saved_replies ORDER BY name COLLATE NOCASE"))
 
     def save_reply(self, name: str, text: str) -> None:
         """Insert or replace a saved reply."""
-        self._db.execute("INSERT OR REPLACE INTO reply VALUES (?, ?)", (name, text))
+        self._db.execute("INSERT OR REPLACE INTO saved_replies VALUES (?, ?)", (name, text))
 
     def delete_reply(self, name: str) -> bool:
         """Delete a saved reply and return whether it existed."""
-        return self._db.execute("DELETE FROM reply WHERE name = ?", (name,)).rowcount > 0
+        return self._db.execute("DELETE FROM saved_replies WHERE name = ?", (name,)).rowcount > 0

@@ -16,8 +16,8 @@ _FAR_FUTURE_MS = 2**60
 GUEST_SIDE = "guest"
 """The side of an order that this node placed on behalf of a guest."""
 _UPDATABLE_COLUMNS = (
-    *("member_id", "status", "number", "title", "total_minor", "currency", "waits_for", "began_ms", "changed_ms"),
-    *("cart_id", "person", "for_guest", "heard"),
+    *("member_id", "status", "number", "title", "total_minor", "currency", "waits_for", "created_ms", "changed_ms"),
+    *("cart_id", "customer", "for_guest", "heard"),
 )
 
 
@@ -103,7 +103,7 @@ class DeferredOrder:
 
 
 class OrderTable:
-    """Access to the `trade`, `undone`, `held`, `kept_for` and `mandate` tables."""
+    """Access to the `orders`, `deferred_orders`, `stock_reservations`, `quote_reservations` and `price_limits` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -136,14 +136,14 @@ class OrderTable:
         # Update in place, so that a cart's orders keep their rowid order.
         assignments = ", ".join(f"{column} = excluded.{column}" for column in _UPDATABLE_COLUMNS)
         self._db.execute(
-            f"INSERT INTO trade VALUES ({', '.join('?' * len(values))})"
+            f"INSERT INTO orders VALUES ({', '.join('?' * len(values))})"
             f" ON CONFLICT (thread, side) DO UPDATE SET {assignments}",
             values,
         )
 
     def get(self, thread_id: bytes, side: str) -> OrderRow | None:
         """Return an order as seen from one side, or None."""
-        row = self._db.execute("SELECT * FROM trade WHERE thread = ? AND side = ?", (thread_id, side)).fetchone()
+        row = self._db.execute("SELECT * FROM orders WHERE thread = ? AND side = ?", (thread_id, side)).fetchone()
         return None if row is None else _parse_row(row)
 
     def search(
@@ -153,10 +153,10 @@ class OrderTable:
 
         With *oldest_first*, sort by creation time, which is stable for pagination.
         """
-        order_by = "began_ms, thread" if oldest_first else "waits_for = '', changed_ms DESC, thread"
+        order_by = "created_ms, thread" if oldest_first else "waits_for = '', changed_ms DESC, thread"
         condition, values = _build_where(order_filter)
         rows = self._db.execute(
-            f"SELECT * FROM trade WHERE {condition} ORDER BY {order_by} LIMIT ? OFFSET ?",
+            f"SELECT * FROM orders WHERE {condition} ORDER BY {order_by} LIMIT ? OFFSET ?",
             (*values, limit, offset),
         )
         return [_parse_row(row) for row in rows]
@@ -164,50 +164,52 @@ class OrderTable:
     def count(self, order_filter: OrderFilter) -> int:
         """Return the number of matching orders."""
         condition, values = _build_where(order_filter)
-        return int(self._db.execute(f"SELECT count(*) FROM trade WHERE {condition}", values).fetchone()[0])
+        return int(self._db.execute(f"SELECT count(*) FROM orders WHERE {condition}", values).fetchone()[0])
 
     def list_counterparties(self, side: str) -> list[bytes]:
         """Return the members with which one side has orders."""
-        return [row[0] for row in self._db.execute("SELECT DISTINCT member_id FROM trade WHERE side = ?", (side,))]
+        return [row[0] for row in self._db.execute("SELECT DISTINCT member_id FROM orders WHERE side = ?", (side,))]
 
     def erase_customer(self, thread_id: bytes) -> None:
         """Erase the customer's name from an order."""
-        self._db.execute("UPDATE trade SET person = '' WHERE thread = ?", (thread_id,))
+        self._db.execute("UPDATE orders SET customer = '' WHERE thread = ?", (thread_id,))
 
     def list_by_cart(self, cart_id: bytes) -> list[OrderRow]:
         """Return the orders created from a cart, in the order they were placed."""
-        rows = self._db.execute("SELECT * FROM trade WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,))
+        rows = self._db.execute(
+            "SELECT * FROM orders WHERE cart_id = ? AND side <> 'seller' ORDER BY rowid", (cart_id,)
+        )
         return [_parse_row(row) for row in rows]
 
     def list_group_buy_shares(self, cart_id: bytes) -> list[OrderRow]:
         """Return the share orders of a group buy that this member organizes, in arrival order."""
-        rows = self._db.execute("SELECT * FROM trade WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,))
+        rows = self._db.execute("SELECT * FROM orders WHERE cart_id = ? AND side = 'seller' ORDER BY rowid", (cart_id,))
         return [_parse_row(row) for row in rows]
 
     def defer(self, thread_id: bytes, now_ms: int, *, recovered_seq: int | None = None) -> None:
         """Mark an order for later processing."""
         self._db.execute(
-            "INSERT INTO undone VALUES (?, ?, ?) ON CONFLICT (thread) DO UPDATE SET"
-            " regained = coalesce(undone.regained, excluded.regained)",
+            "INSERT INTO deferred_orders VALUES (?, ?, ?) ON CONFLICT (thread) DO UPDATE SET"
+            " regained = coalesce(deferred_orders.regained, excluded.regained)",
             (thread_id, now_ms, recovered_seq),
         )
 
     def list_deferred(self) -> list[DeferredOrder]:
         """Return the deferred orders, oldest first."""
-        rows = self._db.execute("SELECT * FROM undone ORDER BY since_ms, thread")
+        rows = self._db.execute("SELECT * FROM deferred_orders ORDER BY since_ms, thread")
         return [DeferredOrder(*row) for row in rows]
 
     def pop_deferred(self, thread_id: bytes) -> int | None:
         """Remove an order from the deferred list and return its `recovered_seq`, if any."""
-        row = self._db.execute("SELECT regained FROM undone WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._db.execute("SELECT regained FROM deferred_orders WHERE thread = ?", (thread_id,)).fetchone()
         if row is not None:
-            self._db.execute("DELETE FROM undone WHERE thread = ?", (thread_id,))
+            self._db.execute("DELETE FROM deferred_orders WHERE thread = ?", (thread_id,))
         return None if row is None else row[0]
 
     def find_by_reference(self, text: str) -> list[OrderRow]:
         """Return this member's orders that match an order number or a hex thread ID prefix."""
         rows = self._db.execute(
-            "SELECT * FROM trade WHERE side <> 'guest' AND (number = ? OR lower(hex(thread)) LIKE ? || '%')"
+            "SELECT * FROM orders WHERE side <> 'guest' AND (number = ? OR lower(hex(thread)) LIKE ? || '%')"
             " ORDER BY changed_ms DESC LIMIT 10",
             (text, text.lower() if text.isalnum() and len(text) <= _THREAD_HEX_LENGTH else "-"),
         )
@@ -217,17 +219,18 @@ class OrderTable:
 
     def set_reservations(self, thread_id: bytes, reservations: Iterable[ReservationRow]) -> None:
         """Replace an order's stock reservations."""
-        self._db.execute("DELETE FROM held WHERE thread = ?", (thread_id,))
+        self._db.execute("DELETE FROM stock_reservations WHERE thread = ?", (thread_id,))
         rows = (
             (thread_id, reservation.sku, reservation.location, reservation.quantity_milli, reservation.expires_at_ms)
             for reservation in reservations
         )
-        self._db.executemany("INSERT INTO held VALUES (?, ?, ?, ?, ?)", rows)
+        self._db.executemany("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", rows)
 
     def list_reservations(self, thread_id: bytes) -> list[ReservationRow]:
         """Return the stock reserved for or sold with an order."""
         rows = self._db.execute(
-            "SELECT sku, location, quantity_milli, until_ms FROM held WHERE thread = ? ORDER BY sku, location",
+            "SELECT sku, location, quantity_milli, until_ms FROM stock_reservations WHERE thread = ? ORDER BY "
+            "sku, location",
             (thread_id,),
         )
         return [ReservationRow(*row) for row in rows]
@@ -240,7 +243,7 @@ class OrderTable:
         Counts only reservations that expire before *before_ms*.
         """
         row = self._db.execute(
-            "SELECT coalesce(sum(quantity_milli), 0) FROM held"
+            "SELECT coalesce(sum(quantity_milli), 0) FROM stock_reservations"
             " WHERE sku = ? AND location = ? AND until_ms > ? AND until_ms < ? AND thread <> ?",
             (sku, location, now_ms, before_ms, exclude_thread_id),
         ).fetchone()
@@ -250,19 +253,23 @@ class OrderTable:
         """Return when a requester's last quote reservation of a SKU expires or expired, or None if there is no recent
         one.
         """
-        row = self._db.execute("SELECT until_ms FROM kept_for WHERE asker = ? AND sku = ?", (requester, sku)).fetchone()
+        row = self._db.execute(
+            "SELECT until_ms FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku)
+        ).fetchone()
         return None if row is None else int(row[0])
 
     def set_quote_reservation_expiry(self, requester: bytes, sku: str, expires_at_ms: int | None) -> None:
         """Record when a requester's quote reservation expires. None clears it once the requester has ordered."""
         if expires_at_ms is None:
-            self._db.execute("DELETE FROM kept_for WHERE asker = ? AND sku = ?", (requester, sku))
+            self._db.execute("DELETE FROM quote_reservations WHERE requester = ? AND sku = ?", (requester, sku))
         else:
-            self._db.execute("INSERT OR REPLACE INTO kept_for VALUES (?, ?, ?)", (requester, sku, expires_at_ms))
+            self._db.execute(
+                "INSERT OR REPLACE INTO quote_reservations VALUES (?, ?, ?)", (requester, sku, expires_at_ms)
+            )
 
     def prune_quote_reservations(self, before_ms: int) -> None:
         """Delete the records of quote reservations that expired before *before_ms*."""
-        self._db.execute("DELETE FROM kept_for WHERE until_ms < ?", (before_ms,))
+        self._db.execute("DELETE FROM quote_reservations WHERE until_ms < ?", (before_ms,))
 
     # Price limits
 
@@ -277,29 +284,29 @@ class OrderTable:
             price_limit.private,
             price_limit.pickup_member_id,
         )
-        self._db.execute("INSERT OR REPLACE INTO mandate VALUES (?, ?, ?, ?, ?, ?, ?)", values)
+        self._db.execute("INSERT OR REPLACE INTO price_limits VALUES (?, ?, ?, ?, ?, ?, ?)", values)
 
     def get_price_limit(self, thread_id: bytes) -> PriceLimitRow | None:
         """Return the price limit of an order, or None."""
-        row = self._db.execute("SELECT * FROM mandate WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._db.execute("SELECT * FROM price_limits WHERE thread = ?", (thread_id,)).fetchone()
         return None if row is None else PriceLimitRow(*row)
 
     def delete_price_limit(self, thread_id: bytes) -> None:
         """Delete a price limit, including its name and address."""
-        self._db.execute("DELETE FROM mandate WHERE thread = ?", (thread_id,))
+        self._db.execute("DELETE FROM price_limits WHERE thread = ?", (thread_id,))
 
     # Guests
 
     def count_guest_checkouts(self, since_ms: int) -> int:
         """Return the number of guest checkouts since *since_ms*."""
         row = self._db.execute(
-            "SELECT count(DISTINCT cart_id) FROM trade WHERE side = 'guest' AND began_ms >= ?", (since_ms,)
+            "SELECT count(DISTINCT cart_id) FROM orders WHERE side = 'guest' AND created_ms >= ?", (since_ms,)
         ).fetchone()
         return int(row[0])
 
     def revoke_guest_access(self, thread_id: bytes) -> None:
         """Detach a guest's order from its cart, so that no link leads to it."""
-        self._db.execute("UPDATE trade SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._db.execute("UPDATE orders SET cart_id = NULL WHERE thread = ? AND side = 'guest'", (thread_id,))
 
     def list_expired_guest_orders(self, ended_before_ms: int, inactive_before_ms: int) -> list[bytes]:
         """Return the thread IDs of guest orders that can be deleted.
@@ -308,17 +315,17 @@ class OrderTable:
         unchanged since *ended_before_ms*, or if access was revoked and all its messages were delivered.
         """
         rows = self._db.execute(
-            "SELECT thread FROM trade WHERE side = 'guest' AND (changed_ms < ?"
+            "SELECT thread FROM orders WHERE side = 'guest' AND (changed_ms < ?"
             " OR status NOT IN ('ordered', 'accepted', 'sent') AND (changed_ms < ?"
             "  OR cart_id IS NULL AND NOT EXISTS ("
-            "   SELECT 1 FROM letter JOIN outgoing USING (letter_id) WHERE letter.thread = trade.thread)))",
+            "   SELECT 1 FROM messages JOIN outbox USING (message_id) WHERE messages.thread = orders.thread)))",
             (inactive_before_ms, ended_before_ms),
         )
         return [row[0] for row in rows]
 
     def delete_guest_order(self, thread_id: bytes) -> None:
         """Delete the guest side of an order."""
-        self._db.execute("DELETE FROM trade WHERE thread = ? AND side = 'guest'", (thread_id,))
+        self._db.execute("DELETE FROM orders WHERE thread = ? AND side = 'guest'", (thread_id,))
 
 
 def _parse_row(row: Sequence[Any]) -> OrderRow:
@@ -336,7 +343,7 @@ def _build_where(order_filter: OrderFilter) -> tuple[str, list[Any]]:
         conditions.append(f"status IN ({', '.join('?' * len(order_filter.statuses))})")
         values += order_filter.statuses
     if order_filter.text:
-        text_conditions = [f"instr(lower({name}), lower(?)) > 0" for name in ("number", "person", "title")]
+        text_conditions = [f"instr(lower({name}), lower(?)) > 0" for name in ("number", "customer", "title")]
         member_condition = (
             f" OR member_id IN ({', '.join('?' * len(order_filter.members))})" if order_filter.members else ""
         )

@@ -19,7 +19,7 @@ class PeerAddressRow:
 
 
 class PeerTable:
-    """Access to the `address` and `cursor` tables."""
+    """Access to the `peer_addresses` and `peer_cursors` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -27,10 +27,10 @@ class PeerTable:
     def add_address(self, url: str, member_id: bytes | None, source: str) -> None:
         """Add an address hint. An existing row keeps its data and the more trusted source."""
         self._connection.execute(
-            "INSERT INTO address (url, member_id, source) VALUES (?, ?, ?) ON CONFLICT (url) DO UPDATE SET"
-            " member_id = coalesce(excluded.member_id, address.member_id), source = CASE"
-            " WHEN address.source = 'invitation' OR excluded.source NOT IN ('invitation', 'zeroconf')"
-            " THEN address.source"
+            "INSERT INTO peer_addresses (url, member_id, source) VALUES (?, ?, ?) ON CONFLICT (url) DO UPDATE SET"
+            " member_id = coalesce(excluded.member_id, peer_addresses.member_id), source = CASE"
+            " WHEN peer_addresses.source = 'invitation' OR excluded.source NOT IN ('invitation', 'zeroconf')"
+            " THEN peer_addresses.source"
             " ELSE excluded.source END",
             (url, member_id, source),
         )
@@ -39,20 +39,20 @@ class PeerTable:
         """Record that *member_id* authenticated at *url*."""
         self.add_address(url, member_id, "handshake")
         self._connection.execute(
-            "UPDATE address SET member_id = ?, heard_ms = ? WHERE url = ?", (member_id, now_ms, url)
+            "UPDATE peer_addresses SET member_id = ?, seen_ms = ? WHERE url = ?", (member_id, now_ms, url)
         )
 
     def list_addresses(self) -> list[PeerAddressRow]:
         """Return all addresses, most recently seen first."""
         rows = self._connection.execute(
-            "SELECT url, member_id, source, heard_ms FROM address ORDER BY heard_ms DESC, url"
+            "SELECT url, member_id, source, seen_ms FROM peer_addresses ORDER BY seen_ms DESC, url"
         )
         return [PeerAddressRow(*row) for row in rows]
 
     def list_member_addresses(self, member_id: bytes) -> list[PeerAddressRow]:
         """Return a member's addresses, most recently seen first."""
         rows = self._connection.execute(
-            "SELECT url, member_id, source, heard_ms FROM address WHERE member_id = ? ORDER BY heard_ms DESC, url",
+            "SELECT url, member_id, source, seen_ms FROM peer_addresses WHERE member_id = ? ORDER BY seen_ms DESC, url",
             (member_id,),
         )
         return [PeerAddressRow(*row) for row in rows]
@@ -60,22 +60,23 @@ class PeerTable:
     def get_cursor(self, member_id: bytes) -> tuple[bytes, int] | None:
         """Return (database nonce, cursor) up to which we have caught up with a peer, or None."""
         row = self._connection.execute(
-            "SELECT store_nonce, cursor FROM cursor WHERE member_id = ?", (member_id,)
+            "SELECT store_nonce, cursor FROM peer_cursors WHERE member_id = ?", (member_id,)
         ).fetchone()
         return None if row is None else (bytes(row[0]), int(row[1]))
 
     def set_cursor(self, member_id: bytes, store_nonce: bytes, cursor: int) -> None:
         """Record how far we have caught up with a peer. Cursors beyond MAX_SEQ are clamped."""
         self._connection.execute(
-            "INSERT OR REPLACE INTO cursor (member_id, store_nonce, cursor, own_seq) VALUES"
-            " (?, ?, ?, coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'item'), 0))",
+            "INSERT OR REPLACE INTO peer_cursors (member_id, store_nonce, cursor, own_seq) VALUES"
+            " (?, ?, ?, coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0))",
             (member_id, store_nonce, min(cursor, MAX_SEQ)),
         )
 
     def count_items_since_cursor(self, member_id: bytes) -> int:
         """Return how many items have arrived since a peer's cursor was saved, or 0 if there is no cursor."""
         row = self._connection.execute(
-            "SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'item'), 0) - own_seq FROM cursor"
+            "SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'gossip_items'), 0) - own_seq FROM "
+            "peer_cursors"
             " WHERE member_id = ?",
             (member_id,),
         ).fetchone()
@@ -83,4 +84,4 @@ class PeerTable:
 
     def clear_cursors(self) -> None:
         """Delete all cursors. Required after a restore, because items that were received may be missing."""
-        self._connection.execute("DELETE FROM cursor")
+        self._connection.execute("DELETE FROM peer_cursors")

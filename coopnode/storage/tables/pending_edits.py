@@ -17,80 +17,80 @@ BATCH_ROWS = 16_384
 
 
 class PendingEditTable:
-    """Access to the `draft` and `pending` tables."""
+    """Access to the `draft_edits` and `pending_edits` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
 
     def begin_draft(self) -> None:
         """Start a new draft, discarding any left by an interrupted import."""
-        self._db.execute("DELETE FROM draft")
+        self._db.execute("DELETE FROM draft_edits")
 
     def add_to_draft(self, rows: Iterable[PendingEditRow]) -> None:
         """Append rows to the draft."""
-        self._db.executemany("INSERT INTO draft VALUES (?, ?, ?, ?)", map(_add_key_hash, rows))
+        self._db.executemany("INSERT INTO draft_edits VALUES (?, ?, ?, ?)", map(_add_key_hash, rows))
 
     def iter_draft(self, collection: str) -> Iterator[tuple[bytes, bytes, bytes | None]]:
         """Yield (key hash, key, value) for the draft in hash order. Rows with the same key are in insertion order."""
         yield from self._db.execute(
-            "SELECT /* many */ key_hash, key, value FROM draft WHERE collection = ? ORDER BY key_hash, rowid",
+            "SELECT /* many */ key_hash, key, value FROM draft_edits WHERE collection = ? ORDER BY key_hash, rowid",
             (collection,),
         )
 
     def get_draft_values(self, collection: str, keys: Container[bytes]) -> dict[bytes, bytes]:
         """Return the drafted values of *keys*."""
         rows = self._db.execute(
-            "SELECT /* many */ key, value FROM draft WHERE collection = ? ORDER BY rowid", (collection,)
+            "SELECT /* many */ key, value FROM draft_edits WHERE collection = ? ORDER BY rowid", (collection,)
         )
         return {key: value for key, value in rows if key in keys and value is not None}
 
     def has_draft(self, collection: str) -> bool:
         """Return whether the draft contains records of *collection*."""
-        return self._db.execute("SELECT 1 FROM draft WHERE collection = ?", (collection,)).fetchone() is not None
+        return self._db.execute("SELECT 1 FROM draft_edits WHERE collection = ?", (collection,)).fetchone() is not None
 
     def commit_draft(self) -> int:
         """Move the draft to the pending edits, and return the total number of pending edits."""
         # Inserting in primary key order appends instead of scattering, which is four times faster for a million rows.
         self._db.execute(
-            "INSERT OR REPLACE INTO pending"
-            " SELECT collection, key_hash, key, value FROM draft ORDER BY collection, key_hash, rowid"
+            "INSERT OR REPLACE INTO pending_edits"
+            " SELECT collection, key_hash, key, value FROM draft_edits ORDER BY collection, key_hash, rowid"
         )
-        self._db.execute("DELETE FROM draft")
+        self._db.execute("DELETE FROM draft_edits")
         return self.count()
 
     def add(self, rows: Iterable[PendingEditRow]) -> None:
         """Queue edits for publication, replacing earlier edits of the same keys."""
-        self._db.executemany("INSERT OR REPLACE INTO pending VALUES (?, ?, ?, ?)", map(_add_key_hash, rows))
+        self._db.executemany("INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)", map(_add_key_hash, rows))
 
     def add_hashed(self, rows: Iterable[tuple[str, bytes, bytes, bytes | None]]) -> None:
         """Like `add`, for rows of the form (collection, key hash, key, value)."""
-        self._db.executemany("INSERT OR REPLACE INTO pending VALUES (?, ?, ?, ?)", rows)
+        self._db.executemany("INSERT OR REPLACE INTO pending_edits VALUES (?, ?, ?, ?)", rows)
 
     def count(self) -> int:
         """Return the number of pending edits."""
-        return int(self._db.execute("SELECT count(*) FROM pending").fetchone()[0])
+        return int(self._db.execute("SELECT count(*) FROM pending_edits").fetchone()[0])
 
     def get(self, collection: str, key: bytes) -> tuple[bool, bytes | None]:
         """Return (whether *key* has a pending edit, its value)."""
         row = self._db.execute(
-            "SELECT value FROM pending WHERE collection = ? AND key_hash = ?", (collection, _hash_key(key))
+            "SELECT value FROM pending_edits WHERE collection = ? AND key_hash = ?", (collection, _hash_key(key))
         ).fetchone()
         return (False, None) if row is None else (True, row[0])
 
     def get_collection_edits(self, collection: str) -> dict[bytes, bytes | None]:
         """Return all pending edits of a collection."""
-        return dict(self._db.execute("SELECT key, value FROM pending WHERE collection = ?", (collection,)))
+        return dict(self._db.execute("SELECT key, value FROM pending_edits WHERE collection = ?", (collection,)))
 
     def iter_batches(self) -> Iterator[tuple[str, dict[bytes, bytes | None]]]:
         """Yield (collection, changes) in key hash order, in batches of at most BATCH_ROWS.
 
         Batches end at subtree boundaries, so each chunk is written once and memory use stays constant.
         """
-        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM pending ORDER BY 1").fetchall():
+        for (collection,) in self._db.execute("SELECT DISTINCT collection FROM pending_edits ORDER BY 1").fetchall():
             after = b""
             while True:
                 rows = self._db.execute(
-                    "SELECT key_hash, key, value FROM pending WHERE collection = ? AND key_hash > ?"
+                    "SELECT key_hash, key, value FROM pending_edits WHERE collection = ? AND key_hash > ?"
                     " ORDER BY key_hash LIMIT ?",
                     (collection, after, BATCH_ROWS),
                 ).fetchall()
@@ -103,12 +103,12 @@ class PendingEditTable:
 
     def iter_all(self) -> Iterator[PendingEditRow]:
         """Yield all pending edits and draft rows in arbitrary order."""
-        for table in ("pending", "draft"):
+        for table in ("pending_edits", "draft_edits"):
             yield from self._db.execute(f"SELECT /* many */ collection, key, value FROM {table}")
 
     def clear(self) -> None:
         """Delete all pending edits after they have been published."""
-        self._db.execute("DELETE FROM pending")
+        self._db.execute("DELETE FROM pending_edits")
 
 
 def _find_subtree_boundary(hashes: list[bytes]) -> int:

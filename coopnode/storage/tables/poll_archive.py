@@ -12,7 +12,7 @@ from coopnode.protocol.governance.statements import SignedStatement
 
 
 class PollArchiveTable:
-    """Access to the `archive` table."""
+    """Access to the `poll_archive` table."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -20,7 +20,7 @@ class PollArchiveTable:
     def add_statements(self, poll_id: bytes, statements: Iterable[SignedStatement]) -> None:
         """Archive statements about a poll, ignoring duplicates."""
         self._connection.executemany(
-            "INSERT OR IGNORE INTO archive (poll, kind, member_id, item_id, data) VALUES (?, ?, ?, ?, ?)",
+            "INSERT OR IGNORE INTO poll_archive (poll, kind, member_id, item_id, data) VALUES (?, ?, ?, ?, ?)",
             [
                 (poll_id, statement.kind, statement.member_id, statement.statement_id, statement.signed.to_bytes())
                 for statement in statements
@@ -30,6 +30,6 @@ class PollArchiveTable:
     def list_statements(self, poll_id: bytes, kind: str) -> list[bytes]:
         """Return a poll's encoded statements of one kind, ordered by author."""
         rows = self._connection.execute(
-            "SELECT data FROM archive WHERE poll = ? AND kind = ? ORDER BY member_id, item_id", (poll_id, kind)
+            "SELECT data FROM poll_archive WHERE poll = ? AND kind = ? ORDER BY member_id, item_id", (poll_id, kind)
         )
         return [bytes(row[0]) for row in rows]

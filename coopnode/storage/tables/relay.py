@@ -22,7 +22,7 @@ class MessagingKeyRow:
 
 
 class RelayTable:
-    """Access to the `relayed` and `mail_key` tables."""
+    """Access to the `relayed_envelopes` and `messaging_keys` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -32,12 +32,16 @@ class RelayTable:
     def add_envelope(self, envelope_id: bytes, member_id: bytes, sender: bytes, data: bytes, now_ms: int) -> None:
         """Store an envelope for *member_id*."""
         self._db.execute(
-            "INSERT OR IGNORE INTO relayed VALUES (?, ?, ?, ?, ?)", (envelope_id, member_id, sender, data, now_ms)
+            "INSERT OR IGNORE INTO relayed_envelopes VALUES (?, ?, ?, ?, ?)",
+            (envelope_id, member_id, sender, data, now_ms),
         )
 
     def has_envelope(self, envelope_id: bytes) -> bool:
         """Return whether this envelope is stored."""
-        return self._db.execute("SELECT 1 FROM relayed WHERE mail_id = ?", (envelope_id,)).fetchone() is not None
+        return (
+            self._db.execute("SELECT 1 FROM relayed_envelopes WHERE envelope_id = ?", (envelope_id,)).fetchone()
+            is not None
+        )
 
     def get_size_bytes(self, *, sender: bytes | None = None, member_id: bytes | None = None) -> int:
         """Return the total size of the stored envelopes, optionally for one sender or one recipient."""
@@ -46,47 +50,50 @@ class RelayTable:
             where, values = "sender = ?", [sender]
         elif member_id is not None:
             where, values = "member_id = ?", [member_id]
-        row = self._db.execute(f"SELECT coalesce(sum(length(data)), 0) FROM relayed WHERE {where}", values).fetchone()
+        row = self._db.execute(
+            f"SELECT coalesce(sum(length(data)), 0) FROM relayed_envelopes WHERE {where}", values
+        ).fetchone()
         return int(row[0])
 
     def list_envelopes(self, member_id: bytes, limit: int) -> list[bytes]:
         """Return the envelopes stored for a member, oldest first."""
         rows = self._db.execute(
-            "SELECT data FROM relayed WHERE member_id = ? ORDER BY came_ms, rowid LIMIT ?", (member_id, limit)
+            "SELECT data FROM relayed_envelopes WHERE member_id = ? ORDER BY received_ms, rowid LIMIT ?",
+            (member_id, limit),
         )
         return [row[0] for row in rows]
 
     def delete_envelopes(self, member_id: bytes, envelope_ids: Iterable[bytes]) -> None:
         """Delete envelopes that a member has received."""
         self._db.executemany(
-            "DELETE FROM relayed WHERE member_id = ? AND mail_id = ?",
+            "DELETE FROM relayed_envelopes WHERE member_id = ? AND envelope_id = ?",
             ((member_id, envelope_id) for envelope_id in envelope_ids),
         )
 
     def delete_before(self, received_before_ms: int) -> int:
         """Delete expired envelopes and return their number."""
-        return self._db.execute("DELETE FROM relayed WHERE came_ms < ?", (received_before_ms,)).rowcount
+        return self._db.execute("DELETE FROM relayed_envelopes WHERE received_ms < ?", (received_before_ms,)).rowcount
 
     # Own keys
 
     def add_key(self, key: MessagingKeyRow) -> None:
         """Store a new messaging key."""
         self._db.execute(
-            "INSERT INTO mail_key VALUES (?, ?, ?, ?)", (key.key_id, key.public, key.secret, key.created_at_ms)
+            "INSERT INTO messaging_keys VALUES (?, ?, ?, ?)", (key.key_id, key.public, key.secret, key.created_at_ms)
         )
 
     def list_keys(self) -> list[MessagingKeyRow]:
         """Return this member's keys, newest first."""
         return [
             MessagingKeyRow(*row)
-            for row in self._db.execute("SELECT * FROM mail_key ORDER BY began_ms DESC, rowid DESC")
+            for row in self._db.execute("SELECT * FROM messaging_keys ORDER BY created_ms DESC, rowid DESC")
         ]
 
     def get_key(self, key_id: bytes) -> MessagingKeyRow | None:
         """Return the key with this ID, or None."""
-        row = self._db.execute("SELECT * FROM mail_key WHERE key_id = ?", (key_id,)).fetchone()
+        row = self._db.execute("SELECT * FROM messaging_keys WHERE key_id = ?", (key_id,)).fetchone()
         return None if row is None else MessagingKeyRow(*row)
 
     def delete_key(self, key_id: bytes) -> None:
         """Delete a key permanently. Envelopes encrypted to it can no longer be read."""
-        self._db.execute("DELETE FROM mail_key WHERE key_id = ?", (key_id,))
+        self._db.execute("DELETE FROM messaging_keys WHERE key_id = ?", (key_id,))

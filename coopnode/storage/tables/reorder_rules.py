@@ -18,7 +18,7 @@ class ReorderRuleRow:
 
 
 class ReorderRuleTable:
-    """Access to the `reorder` table, which has one rule per SKU."""
+    """Access to the `reorder_rules` table, which has one rule per SKU."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -26,17 +26,17 @@ class ReorderRuleTable:
     def save(self, rule: ReorderRuleRow) -> None:
         """Insert or replace the rule for a SKU."""
         row = (rule.sku, rule.reorder_point_milli, rule.line)
-        self._connection.execute("INSERT OR REPLACE INTO reorder VALUES (?, ?, ?)", row)
+        self._connection.execute("INSERT OR REPLACE INTO reorder_rules VALUES (?, ?, ?)", row)
 
     def get(self, sku: str) -> ReorderRuleRow | None:
         """Return the rule for a SKU, or None."""
-        row = self._connection.execute("SELECT * FROM reorder WHERE sku = ?", (sku,)).fetchone()
+        row = self._connection.execute("SELECT * FROM reorder_rules WHERE sku = ?", (sku,)).fetchone()
         return None if row is None else ReorderRuleRow(*row)
 
     def list_all(self) -> list[ReorderRuleRow]:
         """Return all rules, sorted by SKU."""
-        return [ReorderRuleRow(*row) for row in self._connection.execute("SELECT * FROM reorder ORDER BY sku")]
+        return [ReorderRuleRow(*row) for row in self._connection.execute("SELECT * FROM reorder_rules ORDER BY sku")]
 
     def delete(self, sku: str) -> bool:
         """Delete a rule and return whether it existed."""
-        return self._connection.execute("DELETE FROM reorder WHERE sku = ?", (sku,)).rowcount > 0
+        return self._connection.execute("DELETE FROM reorder_rules WHERE sku = ?", (sku,)).rowcount > 0

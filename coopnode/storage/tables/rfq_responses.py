@@ -27,7 +27,7 @@ class RfqResponseRow:
 
 
 class RfqResponseTable:
-    """Access to the `answer` table."""
+    """Access to the `rfq_responses` table."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -35,25 +35,25 @@ class RfqResponseTable:
     def save(self, response: RfqResponseRow) -> None:
         """Insert a response or update the one in the same thread, keeping its room."""
         self._db.execute(
-            "INSERT INTO answer VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (thread) DO UPDATE"
+            "INSERT INTO rfq_responses VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT (thread) DO UPDATE"
             " SET kind = excluded.kind, text = excluded.text, goods = excluded.goods, at_ms = excluded.at_ms",
             astuple(response),
         )
 
     def list_all(self) -> list[RfqResponseRow]:
         """Return all responses, newest first."""
-        rows = self._db.execute("SELECT * FROM answer ORDER BY at_ms DESC, thread")
+        rows = self._db.execute("SELECT * FROM rfq_responses ORDER BY at_ms DESC, thread")
         return [RfqResponseRow(*row) for row in rows]
 
     def get(self, thread_id: bytes) -> RfqResponseRow | None:
         """Return the response in a thread, or None."""
-        row = self._db.execute("SELECT * FROM answer WHERE thread = ?", (thread_id,)).fetchone()
+        row = self._db.execute("SELECT * FROM rfq_responses WHERE thread = ?", (thread_id,)).fetchone()
         return None if row is None else RfqResponseRow(*row)
 
     def set_room(self, thread_id: bytes, room_id: bytes | None) -> None:
         """Link a response to a goal room, or unlink it with None."""
-        self._db.execute("UPDATE answer SET room = ? WHERE thread = ?", (room_id, thread_id))
+        self._db.execute("UPDATE rfq_responses SET room = ? WHERE thread = ?", (room_id, thread_id))
 
     def delete_before(self, at_ms: int) -> None:
         """Delete responses older than *at_ms*."""
-        self._db.execute("DELETE FROM answer WHERE at_ms < ?", (at_ms,))
+        self._db.execute("DELETE FROM rfq_responses WHERE at_ms < ?", (at_ms,))

@@ -33,7 +33,7 @@ class TreasurySaleRow:
 
 
 class TreasurySaleTable:
-    """Access to the `turnover` table."""
+    """Access to the `treasury_sales` table."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -44,25 +44,27 @@ class TreasurySaleTable:
         Group buy fees are not part of the sale ID and are updated in place.
         """
         rows = {sale.sale_id: sale for sale in sales}
-        stored_ids = {row[0] for row in self._db.execute("SELECT sale_id FROM turnover WHERE thread = ?", (thread_id,))}
+        stored_ids = {
+            row[0] for row in self._db.execute("SELECT sale_id FROM treasury_sales WHERE thread = ?", (thread_id,))
+        }
         for removed_id in stored_ids - rows.keys():
             self._db.execute(
-                "UPDATE turnover SET told = 0 WHERE (month, currency, other) ="
-                " (SELECT month, currency, other FROM turnover WHERE sale_id = ?)",
+                "UPDATE treasury_sales SET published = 0 WHERE (month, currency, other) ="
+                " (SELECT month, currency, other FROM treasury_sales WHERE sale_id = ?)",
                 (removed_id,),
             )
-            self._db.execute("DELETE FROM turnover WHERE sale_id = ?", (removed_id,))
+            self._db.execute("DELETE FROM treasury_sales WHERE sale_id = ?", (removed_id,))
         fees_by_id = {
             sale_id: (rows[sale_id].share_fee_minor, rows[sale_id].group_buy_fee_minor)
             for sale_id in sorted(stored_ids & rows.keys())
         }
         self._db.executemany(
-            "UPDATE turnover SET share_fee_minor = ?, group_buy_fee_minor = ?, told = 0"
+            "UPDATE treasury_sales SET share_fee_minor = ?, group_buy_fee_minor = ?, published = 0"
             " WHERE sale_id = ? AND (share_fee_minor <> ? OR group_buy_fee_minor <> ?)",
             [(*fees, sale_id, *fees) for sale_id, fees in fees_by_id.items()],
         )
         self._db.executemany(
-            "INSERT INTO turnover VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?)",
+            "INSERT INTO treasury_sales VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?)",
             (
                 (
                     *(sale.sale_id, sale.thread_id, sale.month, sale.currency, sale.counterparty, sale.is_sold),
@@ -77,14 +79,15 @@ class TreasurySaleTable:
     def list_unpublished_accounts(self) -> list[tuple[int, str, bytes]]:
         """Return (month, currency, counterparty) for the accounts with unpublished changes."""
         return self._db.execute(
-            "SELECT DISTINCT month, currency, other FROM turnover WHERE told = 0 ORDER BY month, currency, other"
+            "SELECT DISTINCT month, currency, other FROM treasury_sales WHERE published = 0 ORDER BY month, "
+            "currency, other"
         ).fetchall()
 
     def list_by_account(self, month: int, currency: str, counterparty: bytes) -> list[TreasurySaleRow]:
         """Return the sales of one account."""
         rows = self._db.execute(
             "SELECT sale_id, thread, month, currency, other, is_sold, net_minor, fee_minor, at_ms, billed_minor,"
-            " share_fee_minor, group_buy_fee_minor FROM turnover"
+            " share_fee_minor, group_buy_fee_minor FROM treasury_sales"
             " WHERE month = ? AND currency = ? AND other = ? ORDER BY at_ms, sale_id",
             (month, currency, counterparty),
         )
@@ -93,6 +96,6 @@ class TreasurySaleTable:
     def mark_published(self, month: int, currency: str, counterparty: bytes) -> None:
         """Record that an account's published record is up to date."""
         self._db.execute(
-            "UPDATE turnover SET told = 1 WHERE month = ? AND currency = ? AND other = ?",
+            "UPDATE treasury_sales SET published = 1 WHERE month = ? AND currency = ? AND other = ?",
             (month, currency, counterparty),
         )

@@ -24,7 +24,7 @@ from coopnode.protocol.treasury.accounts import (
 _ENTRY_COLUMNS = (
     "sold_minor, sold_fee_minor, sold_count, sold_root, bought_minor, bought_fee_minor, bought_count, bought_root,"
     " sold_on_minor, sold_off_minor, bought_on_minor, bought_off_minor,"
-    " pool_sold_minor, pool_bought_minor, pool_goods_minor"
+    " group_buy_sold_minor, group_buy_bought_minor, group_buy_goods_minor"
 )
 _TOTAL_COLUMNS = tuple(field.name for field in fields(MemberTotals))
 AccountRow = tuple[
@@ -33,7 +33,7 @@ AccountRow = tuple[
 
 
 class TreasuryTotalsTable:
-    """Access to the `account`, `account_of`, `account_sum` and `account_rift` tables."""
+    """Access to the `treasury_accounts`, `treasury_roots`, `treasury_totals` and `treasury_discrepancies` tables."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
@@ -42,12 +42,12 @@ class TreasuryTotalsTable:
 
     def get_roots(self) -> dict[bytes, bytes]:
         """Return the collection hash at which each member's account records were last processed."""
-        return dict(self._db.execute("SELECT member_id, root FROM account_of ORDER BY member_id"))
+        return dict(self._db.execute("SELECT member_id, root FROM treasury_roots ORDER BY member_id"))
 
     def get_member_entries(self, member_id: bytes) -> dict[AccountKey, AccountEntry]:
         """Return all account records of one member."""
         rows = self._db.execute(
-            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM account WHERE member_id = ?"
+            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE member_id = ?"
             " ORDER BY month, currency, other",
             (member_id,),
         )
@@ -56,7 +56,7 @@ class TreasuryTotalsTable:
     def get_entry(self, member_id: bytes, account_key: AccountKey) -> AccountEntry | None:
         """Return one account record, or None."""
         row = self._db.execute(
-            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM account"
+            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM treasury_accounts"
             " WHERE member_id = ? AND month = ? AND currency = ? AND other = ?",
             (member_id, account_key.month, account_key.currency, account_key.counterparty),
         ).fetchone()
@@ -65,7 +65,8 @@ class TreasuryTotalsTable:
     def list_entries(self, first_month: int, last_month: int) -> list[tuple[bytes, AccountKey, AccountEntry]]:
         """Return all members' account records for an inclusive range of months."""
         rows = self._db.execute(
-            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM account WHERE month BETWEEN ? AND ?"
+            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE month "
+            "BETWEEN ? AND ?"
             " ORDER BY month, member_id, currency, other",
             (first_month, last_month),
         )
@@ -73,7 +74,9 @@ class TreasuryTotalsTable:
 
     def has_entries(self, member_id: bytes, month: int) -> bool:
         """Return whether a member has reported anything for a month."""
-        row = self._db.execute("SELECT 1 FROM account WHERE month = ? AND member_id = ? LIMIT 1", (month, member_id))
+        row = self._db.execute(
+            "SELECT 1 FROM treasury_accounts WHERE month = ? AND member_id = ? LIMIT 1", (month, member_id)
+        )
         return row.fetchone() is not None
 
     def apply_changes(
@@ -81,20 +84,22 @@ class TreasuryTotalsTable:
     ) -> None:
         """Apply a member's changed records; None deletes a record. A *root* of None stops tracking the member."""
         if root is None:
-            self._db.execute("DELETE FROM account_of WHERE member_id = ?", (member_id,))
+            self._db.execute("DELETE FROM treasury_roots WHERE member_id = ?", (member_id,))
         else:
-            self._db.execute("INSERT OR REPLACE INTO account_of VALUES (?, ?)", (member_id, root))
+            self._db.execute("INSERT OR REPLACE INTO treasury_roots VALUES (?, ?)", (member_id, root))
         for account_key, entry in changes.items():
             key = (member_id, account_key.month, account_key.currency, account_key.counterparty)
             if entry is None:
                 self._db.execute(
-                    "DELETE FROM account WHERE member_id = ? AND month = ? AND currency = ? AND other = ?", key
+                    "DELETE FROM treasury_accounts WHERE member_id = ? AND month = ? AND currency = ? AND other = ?",
+                    key,
                 )
             else:
                 totals = (*_total_to_columns(entry.sold), *_total_to_columns(entry.bought))
                 parts = (entry.sold_bill, entry.bought_bill, entry.pool)
                 self._db.execute(
-                    "INSERT OR REPLACE INTO account VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+                    "INSERT OR REPLACE INTO treasury_accounts VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, "
+                    "?, ?, ?, ?, ?, ?)",
                     (*key, *totals, *(minor for part in parts for minor in astuple(part))),
                 )
 
@@ -104,14 +109,16 @@ class TreasuryTotalsTable:
         """Add to a month's totals. *deltas* is keyed by (member ID, currency)."""
         assignments = ", ".join(f"{column} = account_sum.{column} + excluded.{column}" for column in _TOTAL_COLUMNS)
         self._db.executemany(
-            "INSERT INTO account_sum VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+            "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
             f" ON CONFLICT (month, member_id, currency) DO UPDATE SET {assignments}",
             [(month, member_id, currency, *astuple(totals)) for (member_id, currency), totals in deltas.items()],
         )
 
     def list_group_buy_totals(self, last_month: int, extra_members: Collection[bytes] = ()) -> list[GroupBuyTotalsRow]:
         """Return the totals up to *last_month* of all members with group buy fees, and of *extra_members*."""
-        group_buy_members = "SELECT member_id FROM account_sum WHERE shares_fee_minor <> 0 OR group_buy_fee_minor <> 0"
+        group_buy_members = (
+            "SELECT member_id FROM treasury_totals WHERE shares_fee_minor <> 0 OR group_buy_fee_minor <> 0"
+        )
         extra_condition = f" OR member_id IN ({', '.join('?' * len(extra_members))})" if extra_members else ""
         return self._select_totals(
             f"month <= ? AND (member_id IN ({group_buy_members}){extra_condition})", last_month, *extra_members
@@ -123,7 +130,7 @@ class TreasuryTotalsTable:
 
     def _select_totals(self, condition: str, *values: int | bytes) -> list[GroupBuyTotalsRow]:
         rows = self._db.execute(
-            f"SELECT month, member_id, currency, {', '.join(_TOTAL_COLUMNS)} FROM account_sum WHERE {condition}"
+            f"SELECT month, member_id, currency, {', '.join(_TOTAL_COLUMNS)} FROM treasury_totals WHERE {condition}"
             " ORDER BY month, member_id, currency",
             values,
         )
@@ -131,15 +138,15 @@ class TreasuryTotalsTable:
 
     def set_discrepancies(self, trades: Iterable[TradeKey], *, is_discrepant: bool) -> None:
         """Set or clear the flag that seller and buyer report different figures for these trades."""
-        sql = "INSERT OR IGNORE INTO account_rift VALUES (?, ?, ?, ?)"
+        sql = "INSERT OR IGNORE INTO treasury_discrepancies VALUES (?, ?, ?, ?)"
         if not is_discrepant:
-            sql = "DELETE FROM account_rift WHERE month = ? AND currency = ? AND seller = ? AND buyer = ?"
+            sql = "DELETE FROM treasury_discrepancies WHERE month = ? AND currency = ? AND seller = ? AND buyer = ?"
         self._db.executemany(sql, list(trades))
 
     def list_discrepancies(self, first_month: int, last_month: int) -> list[TradeKey]:
         """Return the trades in a range of months for which seller and buyer report different figures."""
         rows = self._db.execute(
-            "SELECT month, currency, seller, buyer FROM account_rift WHERE month BETWEEN ? AND ?"
+            "SELECT month, currency, seller, buyer FROM treasury_discrepancies WHERE month BETWEEN ? AND ?"
             " ORDER BY month, currency, seller, buyer",
             (first_month, last_month),
         )

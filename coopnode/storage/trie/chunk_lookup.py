@@ -18,7 +18,7 @@ class PartialReadError(Exception):
 def read_single_record(db: sqlite3.Connection, chunk_id: int, key_hash: bytes, key: bytes) -> bytes | None:
     """Return the value of *key* in a chunk, or None if it is absent. Raises PartialReadError."""
     row = db.execute(
-        "SELECT entries, body FROM chunk_entries JOIN chunk_body USING (chunk_id) WHERE chunk_id = ?", (chunk_id,)
+        "SELECT entries, body FROM chunk_entries JOIN chunk_bodies USING (chunk_id) WHERE chunk_id = ?", (chunk_id,)
     ).fetchone()
     if row is None:
         raise PartialReadError

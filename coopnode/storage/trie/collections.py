@@ -1,6 +1,6 @@
 """On-disk storage of collections, as immutable chunks plus an overlay of small changes.
 
-A chunk body never changes under its ID. A single edit adds a row to the overlay (the `recent` table) and updates the
+A chunk body never changes under its ID. A single edit adds a row to the overlay (the `recent_records` table) and updates the
 chunk's entries; once a quarter of a chunk has changed, the body is rewritten. Replication can thus copy whole chunks,
 which is much faster than one row per record, while small edits stay cheap.
 
@@ -94,7 +94,7 @@ class CollectionStore:
         # Chunk prefixes do not overlap, so a key can only be in the last chunk that sorts at or before it.
         key_hex = key_hash.hex()
         row = self._db.execute(
-            "SELECT id, prefix, recent, size FROM chunk WHERE collection_id = ? AND staged = 0 AND prefix <= ?"
+            "SELECT id, prefix, recent, size FROM chunks WHERE collection_id = ? AND staged = 0 AND prefix <= ?"
             " ORDER BY prefix DESC LIMIT 1",
             (collection_id, key_hex),
         ).fetchone()
@@ -102,7 +102,7 @@ class CollectionStore:
             return None
         if row[2]:
             overlay_row = self._db.execute(
-                "SELECT value FROM recent WHERE collection_id = ? AND key_hash = ?", (collection_id, key_hash)
+                "SELECT value FROM recent_records WHERE collection_id = ? AND key_hash = ?", (collection_id, key_hash)
             ).fetchone()
             if overlay_row is not None:
                 return None if overlay_row[0] is None else bytes(overlay_row[0])
@@ -119,14 +119,14 @@ class CollectionStore:
     def list_chunk_prefixes(self, collection_id: int) -> list[str]:
         """Return the sorted prefixes of the live chunks."""
         rows = self._db.execute(
-            "SELECT prefix FROM chunk WHERE collection_id = ? AND staged = 0 ORDER BY prefix", (collection_id,)
+            "SELECT prefix FROM chunks WHERE collection_id = ? AND staged = 0 ORDER BY prefix", (collection_id,)
         )
         return [row[0] for row in rows]
 
     def get_records_by_prefix(self, collection_id: int, prefix: str) -> list[tuple[bytes, bytes]]:
         """Return the (key, value) pairs of the live chunk at *prefix*."""
         row = self._db.execute(
-            "SELECT id, recent FROM chunk WHERE collection_id = ? AND staged = 0 AND prefix = ?",
+            "SELECT id, recent FROM chunks WHERE collection_id = ? AND staged = 0 AND prefix = ?",
             (collection_id, prefix),
         ).fetchone()
         if row is None:
@@ -137,7 +137,7 @@ class CollectionStore:
 
     def get_chunk_records(self, chunk_id: int) -> dict[bytes, bytes] | None:
         """Return the records of a chunk's body without its overlay, or None if the chunk has been replaced."""
-        row = self._db.execute("SELECT 1 FROM chunk WHERE id = ?", (chunk_id,)).fetchone()
+        row = self._db.execute("SELECT 1 FROM chunks WHERE id = ?", (chunk_id,)).fetchone()
         return None if row is None else self._load_body(chunk_id)
 
     def get_outline(self, collection_id: int, root: bytes) -> TrieOutline:
@@ -147,7 +147,7 @@ class CollectionStore:
             self._outlines.move_to_end(collection_id)
             return cached[1]
         rows = self._db.execute(
-            "SELECT prefix, id, count, size, hash, recent FROM chunk WHERE collection_id = ? AND staged = 0",
+            "SELECT prefix, id, count, size, hash, recent FROM chunks WHERE collection_id = ? AND staged = 0",
             (collection_id,),
         )
         outline = TrieOutline(
@@ -197,7 +197,7 @@ class CollectionStore:
     def _encode_subtree(self, collection_id: int, outline: TrieOutline, prefix: str) -> bytes:
         row = outline.chunks.get(prefix)
         if row is not None and not row.overlay_count:
-            body = self._db.execute("SELECT body FROM chunk_body WHERE chunk_id = ?", (row.chunk_id,)).fetchone()
+            body = self._db.execute("SELECT body FROM chunk_bodies WHERE chunk_id = ?", (row.chunk_id,)).fetchone()
             if body is None:
                 raise StaleOutlineError
             return bytes(body[0])
@@ -236,7 +236,7 @@ class CollectionStore:
     def get_staged_summary(self, collection_id: int, prefix: str) -> SubtreeSummary | None:
         """Return the summary of the subtree staged at exactly *prefix*, or None."""
         row = self._db.execute(
-            "SELECT count, size, hash FROM chunk WHERE collection_id = ? AND staged = 1 AND prefix = ?",
+            "SELECT count, size, hash FROM chunks WHERE collection_id = ? AND staged = 1 AND prefix = ?",
             (collection_id, prefix),
         ).fetchone()
         return None if row is None else SubtreeSummary(*row)
@@ -249,7 +249,7 @@ class CollectionStore:
         """Replace live subtrees with the staged ones, and return the new summary and the changes."""
         outline = self.get_outline(collection_id, root)
         staged = self._db.execute(
-            "SELECT id, prefix, count, size, hash FROM chunk WHERE collection_id = ? AND staged = 1 ORDER BY prefix",
+            "SELECT id, prefix, count, size, hash FROM chunks WHERE collection_id = ? AND staged = 1 ORDER BY prefix",
             (collection_id,),
         ).fetchall()
         changed = CollectionChanges()
@@ -264,7 +264,7 @@ class CollectionStore:
                 self._delete_chunk(chunk_id)
                 continue
             (changed.replaced_chunks if old_keys else changed.new_chunks).append(chunk_id)
-            self._db.execute("UPDATE chunk SET staged = 0 WHERE id = ?", (chunk_id,))
+            self._db.execute("UPDATE chunks SET staged = 0 WHERE id = ?", (chunk_id,))
             outline.chunks[prefix] = ChunkRow(chunk_id, SubtreeSummary(count, size, digest), 0)
             dirty.add(prefix)
         return self._update_ancestors(collection_id, outline, dirty), changed
@@ -302,12 +302,12 @@ class CollectionStore:
             self._rewrite_chunk(collection_id, outline, prefix, group, dirty)
             return
         self._db.executemany(
-            "INSERT OR REPLACE INTO recent VALUES (?, ?, ?, ?)",
+            "INSERT OR REPLACE INTO recent_records VALUES (?, ?, ?, ?)",
             [(collection_id, key_hash, key, value) for key_hash, key, value in group],
         )
         self._db.execute("UPDATE chunk_entries SET entries = ? WHERE chunk_id = ?", (entries, row.chunk_id))
         self._db.execute(
-            "UPDATE chunk SET count = ?, size = ?, hash = ?, recent = ? WHERE id = ?",
+            "UPDATE chunks SET count = ?, size = ?, hash = ?, recent = ? WHERE id = ?",
             (summary.count, summary.size, summary.hash, overlay_count, row.chunk_id),
         )
         outline.chunks[prefix] = ChunkRow(row.chunk_id, summary, overlay_count)
@@ -413,7 +413,7 @@ class CollectionStore:
         row = outline.chunks.get(prefix)
         if row is None:
             return []
-        if self._db.execute("SELECT 1 FROM chunk WHERE id = ?", (row.chunk_id,)).fetchone() is None:
+        if self._db.execute("SELECT 1 FROM chunks WHERE id = ?", (row.chunk_id,)).fetchone() is None:
             raise StaleOutlineError  # The body may still be cached.
         return self._load_rows(collection_id, prefix, row.chunk_id, row.overlay_count)
 
@@ -423,7 +423,7 @@ class CollectionStore:
         if not overlay_count:
             return rows
         edits = self._db.execute(
-            "SELECT key_hash, key, value FROM recent WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",
+            "SELECT key_hash, key, value FROM recent_records WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",
             (collection_id, *get_hash_range(prefix)),
         )
         return apply_edits(rows, edits)
@@ -435,7 +435,7 @@ class CollectionStore:
         self._delete_chunk(row.chunk_id)
         if row.overlay_count:
             self._db.execute(
-                "DELETE FROM recent WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",
+                "DELETE FROM recent_records WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",
                 (collection_id, *get_hash_range(prefix)),
             )
 
@@ -443,23 +443,23 @@ class CollectionStore:
         self, collection_id: int, prefix: str, summary: SubtreeSummary, entries: bytes, body: bytes, *, staged: int
     ) -> int:
         cursor = self._db.execute(
-            "INSERT INTO chunk (collection_id, staged, prefix, count, size, hash) VALUES (?, ?, ?, ?, ?, ?)",
+            "INSERT INTO chunks (collection_id, staged, prefix, count, size, hash) VALUES (?, ?, ?, ?, ?, ?)",
             (collection_id, staged, prefix, summary.count, summary.size, summary.hash),
         )
         chunk_id = cursor.lastrowid or 0
         self._db.execute("INSERT INTO chunk_entries VALUES (?, ?)", (chunk_id, entries))
-        self._db.execute("INSERT INTO chunk_body VALUES (?, ?)", (chunk_id, body))
+        self._db.execute("INSERT INTO chunk_bodies VALUES (?, ?)", (chunk_id, body))
         return chunk_id
 
     def _delete_chunk(self, chunk_id: int) -> None:
-        self._db.execute("DELETE FROM chunk WHERE id = ?", (chunk_id,))
+        self._db.execute("DELETE FROM chunks WHERE id = ?", (chunk_id,))
         self._db.execute("DELETE FROM chunk_entries WHERE chunk_id = ?", (chunk_id,))
-        self._db.execute("DELETE FROM chunk_body WHERE chunk_id = ?", (chunk_id,))
+        self._db.execute("DELETE FROM chunk_bodies WHERE chunk_id = ?", (chunk_id,))
         self._chunk_cache.discard(chunk_id)
 
     def _delete_staged(self, collection_id: int, prefix: str) -> None:
         rows = self._db.execute(
-            "SELECT id FROM chunk WHERE collection_id = ? AND staged = 1 AND prefix >= ? AND prefix < ?",
+            "SELECT id FROM chunks WHERE collection_id = ? AND staged = 1 AND prefix >= ? AND prefix < ?",
             (collection_id, prefix, prefix + "g"),
         ).fetchall()
         for (chunk_id,) in rows:
@@ -475,7 +475,7 @@ class CollectionStore:
         cached = self._chunk_cache.get(chunk_id)
         if cached is not None:
             return cached
-        row = self._db.execute("SELECT body FROM chunk_body WHERE chunk_id = ?", (chunk_id,)).fetchone()
+        row = self._db.execute("SELECT body FROM chunk_bodies WHERE chunk_id = ?", (chunk_id,)).fetchone()
         if row is None:
             raise MissingChunkBodyError
         return self._chunk_cache.decode_and_put(chunk_id, row[0])

@@ -30,11 +30,11 @@ def scan_collection(db: sqlite3.Connection, collection_id: int, start: str, batc
     """Return records whose hex key hash is at least *start*, in whole chunks until *batch_size* is reached."""
     # Chunk prefixes do not overlap, so only the last one at or before the cursor can extend past it.
     (previous_prefix,) = db.execute(
-        f"SELECT coalesce(max(prefix), '') FROM chunk WHERE {_LIVE_CHUNKS_SQL} AND prefix <= ?", (collection_id, start)
+        f"SELECT coalesce(max(prefix), '') FROM chunks WHERE {_LIVE_CHUNKS_SQL} AND prefix <= ?", (collection_id, start)
     ).fetchone()
     first = previous_prefix if start.startswith(previous_prefix) else start
     chunk_rows = db.execute(
-        f"SELECT prefix, count FROM chunk WHERE {_LIVE_CHUNKS_SQL} AND prefix >= ? ORDER BY prefix LIMIT ?",
+        f"SELECT prefix, count FROM chunks WHERE {_LIVE_CHUNKS_SQL} AND prefix >= ? ORDER BY prefix LIMIT ?",
         (collection_id, first, MAX_CHUNKS_PER_BATCH + 1),
     ).fetchall()
     chunk_count = 0
@@ -53,7 +53,7 @@ def _read_chunk_range(db: sqlite3.Connection, collection_id: int, first: str, la
     records: dict[bytes, bytes] = {}
     for (body,) in db.execute(
         # A subquery, not a join: right after a sync PostgreSQL has no statistics and might scan all bodies.
-        f"SELECT (SELECT body FROM chunk_body WHERE chunk_id = id) FROM chunk WHERE {_LIVE_CHUNKS_SQL} AND "
+        f"SELECT (SELECT body FROM chunk_bodies WHERE chunk_id = id) FROM chunks WHERE {_LIVE_CHUNKS_SQL} AND "
         "prefix BETWEEN ? AND ?",
         (collection_id, first, last),
     ):
@@ -61,7 +61,7 @@ def _read_chunk_range(db: sqlite3.Connection, collection_id: int, first: str, la
             raise MissingChunkBodyError
         records |= decode_chunk_body(body)[0]
     for key, value in db.execute(
-        "SELECT key, value FROM recent WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",
+        "SELECT key, value FROM recent_records WHERE collection_id = ? AND key_hash BETWEEN ? AND ?",
         (collection_id, get_hash_range(first)[0], get_hash_range(last)[1]),
     ):
         if value is None:

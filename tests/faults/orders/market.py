@@ -531,7 +531,7 @@ def _get_message(tables: Transaction, message_id: bytes) -> object:
 
 
 def _list_message_ids(tables: Transaction) -> list[bytes]:
-    return [row[0] for row in tables.connection.execute("SELECT letter_id FROM letter")]
+    return [row[0] for row in tables.connection.execute("SELECT message_id FROM messages")]
 
 
 def _read_reservations(tables: Transaction, now_ms: int) -> list[tuple[str, int, int]]:
@@ -539,7 +539,8 @@ def _read_reservations(tables: Transaction, now_ms: int) -> list[tuple[str, int,
     rows = {
         sku: (sku, reserved // 1_000, sold // 1_000)
         for sku, reserved, sold in tables.connection.execute(
-            "SELECT sku, sum(quantity_milli * (until_ms > ?)), sum(quantity_milli * (until_ms = 0)) FROM held"
+            "SELECT sku, sum(quantity_milli * (until_ms > ?)), sum(quantity_milli * (until_ms = 0)) FROM "
+            "stock_reservations"
             " GROUP BY sku",
             (now_ms,),
         )

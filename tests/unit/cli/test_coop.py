@@ -160,10 +160,10 @@ def test_minutes_verify_reports_checks_and_detects_corruption(
     assert anna.run_ok("minutes", "verify") == expected
     assert anna.run_json("minutes", "verify")["sound"] is True
     with closing(sqlite3.connect(net["anna"].context.data_dir.database)) as db, db:
-        (data,) = db.execute("SELECT data FROM page WHERE slot = 3").fetchone()
+        (data,) = db.execute("SELECT data FROM blocks WHERE slot = 3").fetchone()
         middle = len(data) // 2
         corrupted = data[:middle] + bytes([data[middle] ^ 1]) + data[middle + 1 :]
-        db.execute("UPDATE page SET data = ? WHERE slot = 3", (corrupted,))
+        db.execute("UPDATE blocks SET data = ? WHERE slot = 3", (corrupted,))
     result = anna.invoke("minutes", "verify")
     assert result.exit_code == 1
     assert "Block 3 is invalid: " in result.stdout

@@ -6,6 +6,7 @@ import errno
 import os
 import shutil
 import sqlite3
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,14 @@ from coopnode.core import context, keystore
 from coopnode.node import backup, upgrade
 from coopnode.storage import StorageError, open_database
 from coopnode.storage.image_store import ImageStore
+from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 from tests.unit.storage.test_versions import create_old_database, read_applied_migrations
+
+
+@pytest.fixture(autouse=True)
+def later_release() -> Iterator[None]:
+    with pending_migrations():
+        yield
 
 
 @pytest.fixture
@@ -91,13 +99,23 @@ def test_older_version_suggests_restoring_the_backup(data_dir: DataDirectory) ->
     back_up(data_dir)
     open_database(data_dir.database).close()
     connection = sqlite3.connect(data_dir.database)
-    connection.execute("UPDATE _sqlite_migrations SET name = 'm999_later' WHERE name = 'm018_bills'")
+    connection.execute("UPDATE _sqlite_migrations SET name = 'v999_later' WHERE name = ?", (FIRST_PENDING_MIGRATION,))
     connection.commit()
     connection.close()
     with pytest.raises(
         StorageError, match=r"Nothing was changed\. Or restore the backup .*: coopnode restore .*\.backup$"
     ):
         back_up(data_dir)
+
+
+def test_data_directory_of_version_0_1_is_not_upgraded(data_dir: DataDirectory) -> None:
+    connection = sqlite3.connect(data_dir.database)
+    connection.execute("UPDATE _sqlite_migrations SET name = 'm001_first_tables' WHERE name = 'v001_baseline'")
+    connection.commit()
+    connection.close()
+    with pytest.raises(StorageError, match=r"created by coopnode 0\.1 .* Nothing was changed\.$"):
+        back_up(data_dir)
+    assert not upgrade.list_upgrade_backups(data_dir)
 
 
 def test_unreadable_database_is_not_backed_up(data_dir: DataDirectory) -> None:

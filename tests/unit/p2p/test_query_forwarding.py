@@ -448,7 +448,7 @@ async def test_forwarding_obeys_address_policy(tmp_path: Path, own_url: str) -> 
         await anna.run_operation(_announce_url, url=f"http://127.0.0.1:{server.port}")
         await wait_until(lambda: bert.get_frontier() == anna.get_frontier(), "for the new address")
         await cluster.stop("anna")
-        await bert.node.write(lambda tables: tables.connection.execute("DELETE FROM address").rowcount)
+        await bert.node.write(lambda tables: tables.connection.execute("DELETE FROM peer_addresses").rowcount)
         forwarder = QueryForwarder(bert.node, own_url)
         before = server.calls
         assert await forwarder.fetch_listing(anna_id, "H-1") is None

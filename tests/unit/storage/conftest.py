@@ -17,14 +17,12 @@ SQLITE_ONLY = {
 SLOW_ON_POSTGRES = {"test_frontier_is_independent_of_arrival_order", "test_small_collections_match_dict_model"}
 """Tests that create 100 databases, which takes a minute on PostgreSQL and adds no coverage there."""
 SELF_MANAGED_ENGINES = {
-    *(
-        "test_failures.py",
-        "test_upgrades.py",
-        "test_transfer.py",
-        "test_engine_parity.py",
-        "test_dsn.py",
-        "test_connect.py",
-    ),
+    "test_failures.py",
+    "test_upgrades.py",
+    "test_transfer.py",
+    "test_engine_parity.py",
+    "test_dsn.py",
+    "test_connect.py",
     "test_sharding.py",
 }
 

@@ -50,35 +50,18 @@ def test_all_migrations_are_recorded(tmp_path: Path) -> None:
     open_database(database_path(tmp_path)).close()
     with sqlite3.connect(database_path(tmp_path)) as connection:
         table_names = {row[0] for row in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")}
-        assert {"item", "stream", "chunk", "page", "pending", "draft", "refusal"} <= table_names
+        assert {
+            "gossip_items",
+            "streams",
+            "chunks",
+            "blocks",
+            "pending_edits",
+            "draft_edits",
+            "rejections",
+        } <= table_names
         applied = [row[0] for row in connection.execute("SELECT name FROM _sqlite_migrations")]
     connection.close()
-    assert applied == [
-        "m001_first_tables",
-        "m002_partial_states",
-        "m003_age_of_cursors",
-        "m004_archive_of_polls",
-        "m005_terms",
-        "m006_state",
-        "m007_sessions",
-        "m008_feeds",
-        "m009_ids_elsewhere",
-        "m010_shopping",
-        "m011_reorders",
-        "m012_sales",
-        "m013_letters",
-        "m014_trade",
-        "m015_desk",
-        "m016_turnover",
-        "m017_storefronts",
-        "m018_bills",
-        "m019_rooms",
-        "m020_treasury",
-        "m021_readers",
-        "m022_room_dates",
-        "m023_pools",
-        "m024_askers",
-    ]
+    assert applied == ["v001_baseline"]
     assert migrations.name == "coopnode"
 
 

@@ -25,23 +25,26 @@ from tests.support import postgres
 STEPS = 2_000
 AMOUNTS = (0, 1, 2, 3, 7, 202612, 1_800_000_000_000)
 NAMES = ("", "a", "B", "open", "Mühle", "listing", "buyer", "seller", "guest", "waits", "100 %")
-EXCLUDED = {"connection", "catalog"}
+EXCLUDED = {"connection", "catalogs"}
 UNORDERED_METHODS = {
-    *("feeds.keys", "trades.partners", "trades.forgettable", "items.evidence", "rooms.entries", "sales.unheard"),
-    *(
-        "shopping.all",
-        "sessions.all",
-        "letters.due_members",
-        "pending.every",
-        "trades.find",
-        "relayed.keys",
-        "letters.with_member",
-    ),
+    "feed_sales.list_unreported",
+    "feeds.list_owned_keys",
+    "goal_rooms.list_entries",
+    "gossip_items.list_evidence",
+    "messages.list_due_recipients",
+    "messages.list_ids_with_member",
+    "orders.find_by_reference",
+    "orders.list_counterparties",
+    "orders.list_expired_guest_orders",
+    "pending_edits.iter_all",
+    "relay.list_keys",
+    "sessions.list_all",
+    "shopping.list_all",
 }
 """Methods whose callers treat the result as a set or ignore the order of ties."""
-ROW_ID_METHODS = {"letters.put", "letters.since", "letters.last_count", "notices.due"}
+ROW_ID_METHODS = {"messages.add", "messages.list_after", "messages.get_last_seq", "notifications.list_undelivered"}
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
-ROW_ID_ARGUMENTS = {"before": MAX_INT64, "count": 0, "notice_id": 2**40}
+ROW_ID_ARGUMENTS = {"before": MAX_INT64, "count": 0, "seq": 0, "notification_id": 2**40}
 """Fixed values for parameters that take row IDs."""
 
 
@@ -115,9 +118,9 @@ def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> N
         hints = typing.get_type_hints(all_methods[name])
         hints.pop("return", None)
         arguments = {item: ROW_ID_ARGUMENTS.get(item, random_value(kind, rng)) for item, kind in hints.items()}
-        item, other = (call_method(store, name, arguments) for store in stores)
-        assert item == other, (name, arguments)
-        successes[name] += not isinstance(item, type)
+        sqlite_result, postgres_result = (call_method(store, name, arguments) for store in stores)
+        assert sqlite_result == postgres_result, (name, arguments)
+        successes[name] += not isinstance(sqlite_result, type)
     for store in stores:
         store.close()
     assert {name for name in all_methods if not successes[name]} == set()

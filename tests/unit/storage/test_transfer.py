@@ -71,15 +71,15 @@ def test_interrupted_transfer_resumes(tmp_path: Path, source: Database) -> None:
 
     def interrupt(name: str, rows: int) -> None:
         seen.append(name)
-        if name == "chunk_body":
+        if name == "chunk_bodies":
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
         transfer_database(source, target, interrupt)
     resumed: list[str] = []
     transfer_database(source, target, lambda name, _: resumed.append(name))
-    assert seen[-1] == "chunk_body"
-    assert not {"stream", "chunk", "chunk_entries"} & set(resumed)
+    assert seen[-1] == "chunk_bodies"
+    assert not {"streams", "chunks", "chunk_entries"} & set(resumed)
     assert dump_tables(source) == dump_tables(target)
     assert target.read(lambda tx: tx.meta.get(PROGRESS_KEY)) is None
     source.close()
@@ -89,7 +89,7 @@ def test_transfer_restarts_if_source_changed(tmp_path: Path, source: Database) -
     target = postgres.get_server().open_database(tmp_path / "hub")
 
     def interrupt(name: str, _: int) -> None:
-        if name == "letter":
+        if name == "messages":
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
@@ -121,4 +121,4 @@ def test_postgres_backup_is_a_sqlite_file(tmp_path: Path, source: Database) -> N
     assert dump_tables(copied) == dump_tables(source)
     copied.close()
     source.close()
-    assert sqlite3.connect(tmp_path / "copied.db").execute("SELECT count(*) FROM letter").fetchone() == (4,)
+    assert sqlite3.connect(tmp_path / "copied.db").execute("SELECT count(*) FROM messages").fetchone() == (4,)

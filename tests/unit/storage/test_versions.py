@@ -6,6 +6,7 @@ import signal
 import sqlite3
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -15,19 +16,29 @@ from coopnode import __version__
 from coopnode.storage import StorageError, database, open_database, versions
 from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.migrations import migrations
+from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
 
-FIRST_PENDING_MIGRATION = "m018_bills"
+ROOT = Path(__file__).resolve().parents[3]
 KILLED_MIGRATION_SCRIPT = """
 import os, signal, sys
 from pathlib import Path
-from coopnode.storage import open_store, schema
+from coopnode.storage import open_database
+from coopnode.storage.migrations import migrations
+from tests.support.migrations import pending_migrations
 
-@schema.migrations()
-def m999_is_killed(db):
+def v999_is_killed(db):
     os.kill(os.getpid(), signal.SIGKILL)
 
-open_store(Path(sys.argv[1]))
+with pending_migrations():
+    migrations()(v999_is_killed)
+    open_database(Path(sys.argv[1]))
 """
+
+
+@pytest.fixture(autouse=True)
+def later_release() -> Iterator[None]:
+    with pending_migrations():
+        yield
 
 
 def create_old_database(path: Path) -> list[str]:
@@ -63,12 +74,12 @@ def test_failed_migration_rolls_back_whole_upgrade(tmp_path: Path) -> None:
     path = tmp_path / "node.db"
     before = create_old_database(path)
     connection = sqlite3.connect(path)
-    connection.execute("CREATE TABLE room_thread (in_the_way INTEGER)")
+    connection.execute("CREATE TABLE labels (in_the_way INTEGER)")
     connection.commit()
-    with pytest.raises(StorageError, match="room_thread already exists"):
+    with pytest.raises(StorageError, match="labels already exists"):
         open_database(path)
     assert read_applied_migrations(path) == before
-    connection.execute("DROP TABLE room_thread")
+    connection.execute("DROP TABLE labels")
     connection.commit()
     connection.close()
     open_database(path).close()
@@ -79,7 +90,9 @@ def test_killed_upgrade_is_rolled_back(tmp_path: Path) -> None:
     path = tmp_path / "node.db"
     before = create_old_database(path)
     for _ in range(2):
-        killed = subprocess.run([sys.executable, "-c", KILLED_MIGRATION_SCRIPT, str(path)], check=False, timeout=60)
+        killed = subprocess.run(
+            [sys.executable, "-c", KILLED_MIGRATION_SCRIPT, str(path)], cwd=ROOT, check=False, timeout=60
+        )
         assert killed.returncode == -signal.SIGKILL
         assert read_applied_migrations(path) == before
     open_database(path).close()
@@ -90,7 +103,7 @@ def test_newer_database_error_names_required_version(tmp_path: Path) -> None:
     path = tmp_path / "node.db"
     open_database(path).close()
     connection = sqlite3.connect(path)
-    connection.execute("UPDATE _sqlite_migrations SET name = 'm999_later' WHERE name = ?", (FIRST_PENDING_MIGRATION,))
+    connection.execute("UPDATE _sqlite_migrations SET name = 'v999_later' WHERE name = ?", (FIRST_PENDING_MIGRATION,))
     connection.execute("UPDATE meta SET value = ? WHERE name = ?", (b"7.2.0", versions.REQUIRED_VERSION_KEY))
     connection.commit()
     connection.close()
@@ -122,21 +135,20 @@ def test_full_disk_leaves_old_database_intact(tmp_path: Path, monkeypatch: pytes
     assert FIRST_PENDING_MIGRATION in read_applied_migrations(path)
 
 
-def test_upgrade_requeues_orders_that_share_a_cart(tmp_path: Path) -> None:
-    db = Database(tmp_path / "node.db")
-    migrations.apply(db, stop_before="m023_pools")
-    for thread_id, cart_id in ((b"together", b"b"), (b"alone", None)):
-        db.execute(
-            "INSERT INTO trade (thread, side, member_id, status, number, title, total_minor, currency, waits_for,"
-            " began_ms, changed_ms, cart_id) VALUES (?, 'buyer', ?, 'received', '', '', 1, 'EUR', '', 1, 1, ?)",
-            (thread_id, b"anna", cart_id),
-        )
-        db.execute(
-            "INSERT INTO turnover VALUES (?, ?, 202612, 'EUR', ?, 0, 1, 1, 1, 1, 0)", (thread_id, thread_id, b"anna")
-        )
-    db.execute("INSERT INTO account_of VALUES (?, ?)", (b"anna", b"root"))
-    db.conn.commit()
-    db.close()
-    upgraded = open_database(tmp_path / "node.db")
-    assert [order.thread_id for order in upgraded.read(lambda tables: tables.orders.list_deferred())] == [b"together"]
-    assert upgraded.read(lambda tables: tables.treasury_totals.get_roots()) == {}
+def test_database_of_version_0_1_is_rejected_and_unchanged(tmp_path: Path) -> None:
+    path = tmp_path / "node.db"
+    open_database(path).close()
+    connection = sqlite3.connect(path)
+    connection.execute("DELETE FROM _sqlite_migrations WHERE name <> 'v001_baseline'")
+    connection.execute("UPDATE _sqlite_migrations SET name = 'm001_first_tables'")
+    connection.commit()
+    connection.close()
+    before = path.read_bytes()
+    with pytest.raises(StorageError) as caught:
+        open_database(path)
+    assert str(caught.value) == (
+        "This data directory was created by coopnode 0.1 and cannot be upgraded. Export your listings with that "
+        "version (`coopnode stock export`), then run `coopnode init` with a new data directory and import them. "
+        "Nothing was changed."
+    )
+    assert path.read_bytes() == before

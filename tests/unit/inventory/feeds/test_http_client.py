@@ -115,7 +115,7 @@ async def test_credentials_are_bound_to_their_feed(member: FeedHarness) -> None:
         member.add_feed(f"{url}/stock.csv", name="thief")
 
         def steal(tables: Transaction) -> None:
-            tables.connection.execute("UPDATE feed SET secret = (SELECT secret FROM feed WHERE name = 'till')")
+            tables.connection.execute("UPDATE feeds SET secret = (SELECT secret FROM feeds WHERE name = 'till')")
 
         await member.write(steal)
         assert "Enter them again" in (await member.run_feed("thief")).trouble

@@ -57,12 +57,12 @@ def test_healthy_data_directory_is_not_modified(scenario: CoopSnapshot, data_dir
 @pytest.mark.parametrize(
     ("subject", "statement"),
     [
-        ("words", "UPDATE letter SET data = CAST(substr(data, 1, 70) || x'00' || substr(data, 72) AS BLOB)"),
-        ("words", "UPDATE letter SET private = CAST(substr(private, 1, 20) || x'00' AS BLOB)"),
-        ("words", "UPDATE item SET data = CAST(x'00' || substr(data, 2) AS BLOB) WHERE kind = 'heads'"),
-        ("minutes", "UPDATE page SET data = CAST(substr(data, 1, 200) AS BLOB) WHERE slot = 1"),
+        ("words", "UPDATE messages SET data = CAST(substr(data, 1, 70) || x'00' || substr(data, 72) AS BLOB)"),
+        ("words", "UPDATE messages SET private = CAST(substr(private, 1, 20) || x'00' AS BLOB)"),
+        ("words", "UPDATE gossip_items SET data = CAST(x'00' || substr(data, 2) AS BLOB) WHERE kind = 'heads'"),
+        ("minutes", "UPDATE blocks SET data = CAST(substr(data, 1, 200) AS BLOB) WHERE slot = 1"),
         ("catalogs", "UPDATE chunk_entries SET entries = CAST(x'00' || substr(entries, 2) AS BLOB)"),
-        ("catalogs", "DELETE FROM chunk_body"),
+        ("catalogs", "DELETE FROM chunk_bodies"),
     ],
 )
 def test_logical_corruption_is_found_by_signatures_and_hashes(
@@ -87,7 +87,7 @@ def test_own_catalog_is_recovered_without_peers(tmp_path: Path) -> None:
     before = net["anna"].version
     net.stop("anna")
     folder = net.get_data_dir("anna")
-    run_sql(folder, "UPDATE chunk SET hash = x'00'")
+    run_sql(folder, "UPDATE chunks SET hash = x'00'")
     report = diagnose(folder, net.clock)
     assert "Your own catalog is affected" in " ".join(item.message for item in report.results)
     repair_data_directory(folder, report, make_environment(net.clock, "doctor"))
@@ -105,7 +105,7 @@ def test_lost_high_water_mark_blocks_publishing(scenario: CoopSnapshot, data_dir
     (finding,) = [item for item in report.results if item.component == "mark"]
     assert finding.status is CheckStatus.NOTE
     assert "Start the node" in finding.advice
-    run_sql(data_dir, "DELETE FROM chunk_body")
+    run_sql(data_dir, "DELETE FROM chunk_bodies")
     repair_data_directory(data_dir, diagnose(data_dir, scenario.clock), make_environment(scenario.clock, "doctor"))
     assert load_mark(data_dir.high_water) is not None
     shop = open_member(data_dir, scenario.clock, "again")
@@ -128,7 +128,7 @@ def test_database_from_newer_version_is_not_modified(scenario: CoopSnapshot, dat
 def test_repair_without_keys_or_disk_space_changes_nothing(
     scenario: CoopSnapshot, data_dir: DataDirectory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    run_sql(data_dir, "DELETE FROM chunk_body")
+    run_sql(data_dir, "DELETE FROM chunk_bodies")
     before, report = data_dir.database.read_bytes(), diagnose(data_dir, scenario.clock)
     monkeypatch.setattr(DataDirectory, "get_free_bytes", lambda _: 1_000)
     with pytest.raises(NodeError, match="MB of free disk space"):

@@ -256,14 +256,16 @@ def test_values_round_trip(store: Database) -> None:
     rows = [(text.encode() + b"\0\xff", text, "", number, 1 << 62) for number, text in enumerate(texts)]
 
     def insert_rows(tables: Transaction) -> None:
-        tables.connection.executemany("INSERT INTO held VALUES (?, ?, ?, ?, ?)", rows)
-        tables.connection.execute("INSERT INTO held VALUES (?, ?, ?, ?, ?)", (b"", "a\0b", "", len(rows), True))
+        tables.connection.executemany("INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", rows)
+        tables.connection.execute(
+            "INSERT INTO stock_reservations VALUES (?, ?, ?, ?, ?)", (b"", "a\0b", "", len(rows), True)
+        )
 
     store.write(insert_rows)
-    select_all = "SELECT /* many */ * FROM held WHERE quantity_milli >= ? ORDER BY quantity_milli"
+    select_all = "SELECT /* many */ * FROM stock_reservations WHERE quantity_milli >= ? ORDER BY quantity_milli"
     last = (b"", "a\ufffdb", "", len(rows), 1)
     assert store.read(lambda tables: list(tables.connection.execute(select_all, (0,)))) == [*rows, last]
-    select_sum = "SELECT sum(until_ms), max(NULL) FROM held WHERE quantity_milli < ?"
+    select_sum = "SELECT sum(until_ms), max(NULL) FROM stock_reservations WHERE quantity_milli < ?"
     assert store.read(lambda tables: tables.connection.execute(select_sum, (4,)).fetchone()) == (1 << 64, None)
     with pytest.raises(StorageError, match="out of range"):
         store.read(lambda tables: tables.connection.execute(select_sum, (1 << 63,)))

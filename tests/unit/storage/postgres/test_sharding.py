@@ -17,7 +17,7 @@ from coopnode.storage.trie.chunk_cache import ChunkCache
 from tests.support import postgres
 
 ANNA = StreamId(bytes(20), 0)
-SHARDED_TABLES = {"chunk_entries": "entries", "chunk_body": "body"}
+SHARDED_TABLES = {"chunk_entries": "entries", "chunk_bodies": "body"}
 Records = dict[bytes, bytes]
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sqlite3
+from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -18,12 +19,30 @@ from coopnode.storage import StorageError
 from coopnode.storage._sqlite_utils import Database
 from coopnode.storage.migrations import migrations
 from tests.support import postgres
-from tests.unit.storage.test_versions import FIRST_PENDING_MIGRATION, read_applied_migrations
+from tests.support.migrations import FIRST_PENDING_MIGRATION, pending_migrations
+from tests.unit.storage.test_versions import read_applied_migrations
 
 try:
     from coopnode.storage.postgres import database
 except (ImportError, StorageError):
     pytest.skip(postgres.MISSING_DRIVER_MESSAGE, allow_module_level=True)
+
+
+@pytest.fixture(autouse=True)
+def later_release() -> Iterator[None]:
+    with pending_migrations():
+        yield
+
+
+def test_database_of_version_0_1_is_rejected(tmp_path: Path) -> None:
+    url = postgres.get_server().url(tmp_path / "node.db")
+    db = database.PostgresDatabase(tmp_path / "node.db", url)
+    rename = "UPDATE _sqlite_migrations SET name = 'm001_first_tables' WHERE name = 'v001_baseline'"
+    db.write(lambda tx: tx.connection.execute(rename))
+    db.close()
+    for open_database in (database.PostgresDatabase, database.open_reader_database):
+        with pytest.raises(StorageError, match=r"created by coopnode 0\.1 and cannot be upgraded"):
+            open_database(tmp_path / "node.db", url)
 
 
 def test_pre_upgrade_backup_has_previous_schema(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

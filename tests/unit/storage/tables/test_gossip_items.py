@@ -191,7 +191,7 @@ def test_rejections_are_counted_with_truncated_detail(store: Database) -> None:
         store.write(_count_rejection, detail)
     store.write(lambda tables: tables.meta.record_rejection("future", "", 6))
     assert store.read(lambda tables: tables.meta.get_rejection_counts()) == {"future": 1, "too_large": 2}
-    rows = store.read(lambda tables: tables.connection.execute("SELECT last_detail FROM refusal").fetchall())
+    rows = store.read(lambda tables: tables.connection.execute("SELECT last_detail FROM rejections").fetchall())
     assert max(len(row[0]) for row in rows) == 300
 
 

@@ -21,7 +21,7 @@ def store(tmp_path: Path) -> Iterator[Database]:
 
 
 def count_rows(tables: Transaction) -> int:
-    return int(tables.connection.execute("SELECT count(*) FROM notice").fetchone()[0])
+    return int(tables.connection.execute("SELECT count(*) FROM notifications").fetchone()[0])
 
 
 def test_notification_is_delivered_once_per_channel(store: Database) -> None:
@@ -57,7 +57,7 @@ def test_due_notifications_query_uses_index(store: Database, channel: str) -> No
     """Delivered notifications accumulate if the seller never opens the admin page."""
 
     def explain_query(tables: Transaction) -> str:
-        sql = f"SELECT id FROM notice WHERE NOT {channel} AND at_ms >= 5 ORDER BY at_ms, id LIMIT 100"
+        sql = f"SELECT id FROM notifications WHERE NOT {channel} AND at_ms >= 5 ORDER BY at_ms, id LIMIT 100"
         return str(tables.connection.execute(f"EXPLAIN QUERY PLAN {sql}").fetchall())
 
     assert "USING" in store.read(explain_query)

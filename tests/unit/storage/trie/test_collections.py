@@ -109,7 +109,7 @@ def sample_prefixes(model: Model, rng: random.Random) -> list[str]:
 
 def count_chunks(store: Database) -> int:
     return int(
-        store.read(lambda tables: tables.connection.execute("SELECT count(*) FROM chunk WHERE staged = 0").fetchone())[
+        store.read(lambda tables: tables.connection.execute("SELECT count(*) FROM chunks WHERE staged = 0").fetchone())[
             0
         ]
     )
@@ -121,11 +121,11 @@ def count_orphans(store: Database) -> list[int]:
     def count(tables: Transaction) -> list[int]:
         execute = tables.connection.execute
         return [
-            execute("SELECT count(*) FROM chunk_body WHERE chunk_id NOT IN (SELECT id FROM chunk)").fetchone()[0],
-            execute("SELECT count(*) FROM chunk_entries WHERE chunk_id NOT IN (SELECT id FROM chunk)").fetchone()[0],
+            execute("SELECT count(*) FROM chunk_bodies WHERE chunk_id NOT IN (SELECT id FROM chunks)").fetchone()[0],
+            execute("SELECT count(*) FROM chunk_entries WHERE chunk_id NOT IN (SELECT id FROM chunks)").fetchone()[0],
             int(
-                bool(execute("SELECT count(*) FROM recent").fetchone()[0])
-                and not execute("SELECT sum(recent) FROM chunk").fetchone()[0]
+                bool(execute("SELECT count(*) FROM recent_records").fetchone()[0])
+                and not execute("SELECT sum(recent) FROM chunks").fetchone()[0]
             ),
         ]
 
@@ -226,7 +226,7 @@ def test_chunk_body_is_rewritten_only_for_many_changes(store: Database) -> None:
 
 
 def read_chunk_bodies(store: Database) -> list[bytes]:
-    return [row[0] for row in store.read(lambda tables: tables.connection.execute("SELECT body FROM chunk_body"))]
+    return [row[0] for row in store.read(lambda tables: tables.connection.execute("SELECT body FROM chunk_bodies"))]
 
 
 def test_no_op_edits_report_no_change(store: Database) -> None:
@@ -456,7 +456,7 @@ def test_oldest_deltas_are_pruned_by_count(store: Database) -> None:
     def insert_deltas(tables: Transaction) -> None:
         stream_state = tables.catalogs.get_or_create_stream(STREAM)
         tables.connection.executemany(
-            "INSERT INTO ops VALUES (?, 0, ?, ?, ?)",
+            "INSERT INTO deltas VALUES (?, 0, ?, ?, ?)",
             [(stream_state.stream_id, rev - 1, rev, b"\0") for rev in range(2, 4_200)],
         )
 

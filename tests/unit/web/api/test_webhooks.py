@@ -93,7 +93,7 @@ async def test_webhook_url_is_unguessable_and_body_is_limited(node: RunningNode)
     await node.perform(feed_operations.add_feed, name="till", address="/srv/stock.csv")
     await node.perform(feed_operations.add_feed, name="broken", address="https://x.example", secret="a:b")
     await node.node.write(
-        lambda tables: tables.connection.execute("UPDATE feed SET secret = ? WHERE name = 'broken'", (b"\0",)) and None
+        lambda tables: tables.connection.execute("UPDATE feeds SET secret = ? WHERE name = 'broken'", (b"\0",)) and None
     )  # an undecryptable secret must not affect other feeds
     path, _ = await webhook_endpoint(node, "till")
     assert len(path) > 32

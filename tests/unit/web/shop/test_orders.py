@@ -198,8 +198,8 @@ async def count_personal_data(shop: RunningNode) -> int:
     """Return how many messages and price limits still hold personal data."""
 
     def count(tables: Transaction) -> int:
-        messages = tables.connection.execute("SELECT count(*) FROM letter WHERE private IS NOT NULL").fetchone()[0]
-        return int(messages + tables.connection.execute("SELECT count(*) FROM mandate").fetchone()[0])
+        messages = tables.connection.execute("SELECT count(*) FROM messages WHERE private IS NOT NULL").fetchone()[0]
+        return int(messages + tables.connection.execute("SELECT count(*) FROM price_limits").fetchone()[0])
 
     return await shop.node.read(count)
 

@@ -1,0 +1,35 @@
+"""Simulates a later release by registering two migrations after the real ones."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+from unittest import mock
+
+from coopnode.storage.migrations import migrations
+from coopnode.storage.postgres.dialect import get_table_layouts
+
+FIRST_PENDING_MIGRATION = "v901_add_notes"
+
+
+def v901_add_notes(db: Any) -> None:
+    db.execute("CREATE TABLE notes (name TEXT PRIMARY KEY, text TEXT NOT NULL) STRICT")
+    db.execute("ALTER TABLE notes ADD COLUMN pinned INTEGER NOT NULL DEFAULT 0")
+
+
+def v902_add_labels(db: Any) -> None:
+    db.execute("CREATE TABLE labels (name TEXT PRIMARY KEY) STRICT")
+
+
+@contextmanager
+def pending_migrations() -> Iterator[None]:
+    """Register the extra migrations for the duration of the block."""
+    with mock.patch.object(migrations, "_migrations", list(migrations._migrations)):
+        migrations()(v901_add_notes)
+        migrations()(v902_add_labels)
+        get_table_layouts.cache_clear()
+        try:
+            yield
+        finally:
+            get_table_layouts.cache_clear()
