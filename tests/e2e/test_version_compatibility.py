@@ -1,6 +1,6 @@
 """Two versions of coopnode in one co-op, followed by an in-place upgrade of the older one.
 
-The older version is an earlier commit of this repository. Update OLD_COMMIT on each release.
+The older version is this checkout. The newer one is a patched copy of it that simulates the next release.
 """
 
 from __future__ import annotations
@@ -34,8 +34,19 @@ from tests.e2e.test_order_messaging import (
 
 pytestmark = [pytest.mark.e2e, pytest.mark.long, pytest.mark.timeout(300)]
 ROOT = Path(__file__).resolve().parents[2]
-OLD_COMMIT = "7f48be0dcbe85e8b50e49570ddad58788793c07a"
-"""Predates goal rooms, the treasury, group buys and brands. Four migrations behind."""
+FUTURE_COLLECTION = "later"
+"""The name under which the future version publishes discounts, so that this version does not know the record type."""
+FUTURE_MIGRATION = """
+
+@migrations()
+def v900_next(db: Any) -> None:
+    _execute_statements(
+        db,
+        "ALTER TABLE meta RENAME TO old_meta;"
+        "CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;"
+        "INSERT INTO meta SELECT name, value FROM old_meta",
+    )
+"""
 
 
 class VersionedShop(ShopProcess):
@@ -55,25 +66,31 @@ class VersionedShop(ShopProcess):
 
 
 @pytest.fixture(scope="module")
-def old_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The source tree at OLD_COMMIT."""
-    directory = tmp_path_factory.mktemp("older")
-    git = ["git", "-C", str(ROOT)]
-    try:
-        archive = subprocess.run([*git, "archive", OLD_COMMIT, "coopnode", "protocol"], capture_output=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
-        pytest.skip(f"history: commit {OLD_COMMIT} is not available")
-    subprocess.run(["tar", "-x", "-C", str(directory)], input=archive.stdout, check=True)
+def future_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A copy of this source tree with a higher version, one more migration and a new record type."""
+    directory = tmp_path_factory.mktemp("future")
+    package = directory / "coopnode"
+    shutil.copytree(ROOT / "coopnode", package, ignore=shutil.ignore_patterns("__pycache__"))
+    for name, old, new in (
+        ("__init__.py", __version__, "77.1.0"),
+        ("protocol/catalog/discounts.py", "discount", FUTURE_COLLECTION),
+        ("protocol/catalog/records.py", "discount", FUTURE_COLLECTION),
+    ):
+        source = (package / name).read_text()
+        assert f'"{old}"' in source, name
+        (package / name).write_text(source.replace(f'"{old}"', f'"{new}"'))
+    with (package / "storage" / "migrations.py").open("a") as file:
+        file.write(FUTURE_MIGRATION)
     return directory
 
 
 @pytest.fixture
-def shops(old_source: Path, tmp_path: Path) -> Iterator[list[ShopProcess]]:
-    """Anna and Cora run the current version, and Bert the old one."""
+def shops(future_source: Path, tmp_path: Path) -> Iterator[list[ShopProcess]]:
+    """Anna and Cora run the future version, and Bert the current one."""
     members: list[ShopProcess] = []
     for name in ("anna", "bert", "cora"):
         shop = VersionedShop(tmp_path / name)
-        shop.use_source(old_source if name == "bert" else None)
+        shop.use_source(None if name == "bert" else future_source)
         members.append(shop)
         shop.cli("init", "--name", name, "--port", "0")
         shop.write_settings(discovery="false")
@@ -123,39 +140,17 @@ def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess]) -
 
     # The old version stores and relays record types that it does not know.
     anna.rpc("discount.set", name="friends", percent="5")
-    count_query = "SELECT count(*) FROM collections WHERE name = 'discount'"
+    count_query = f"SELECT count(*) FROM collections WHERE name = '{FUTURE_COLLECTION}'"
     wait_until(lambda: bert.query_count(count_query) == cora.query_count(count_query) == 1, "the discount to arrive")
     wait_for_same_roots(shops, 3)
 
     bert.stop()
-    bert.use_source(None)
+    bert.use_source(future_source)
     bert.start()
     wait_until(lambda: bert.rpc("status")["publishing"] == "ready", "the upgraded node to be ready")
     wait_for_sync(shops)
     search_and_order(anna, bert, INITIAL_STOCK - 2)
     hold_vote(bert, shops, "And on Tuesdays?")
-
-
-FUTURE_MIGRATION = """
-
-
-@migrations()
-def m900_next(db: Any) -> None:
-    _run(db, "ALTER TABLE meta RENAME TO facts; CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT;"
-        "INSERT INTO meta SELECT name, value FROM facts")
-"""
-
-
-@pytest.fixture
-def future_source(tmp_path: Path) -> Path:
-    """A copy of this source tree with a higher version and one more migration."""
-    directory = tmp_path / "later"
-    for name in ("coopnode", "protocol"):
-        shutil.copytree(ROOT / name, directory / name, ignore=shutil.ignore_patterns("__pycache__"))
-    init_file, schema = directory / "coopnode" / "__init__.py", directory / "coopnode" / "store" / "schema.py"
-    init_file.write_text(init_file.read_text().replace(f'"{__version__}"', '"77.1.0"'))
-    schema.write_text(schema.read_text() + FUTURE_MIGRATION)
-    return directory
 
 
 def test_upgrade_can_be_rolled_back(future_source: Path, tmp_path: Path) -> None:

@@ -301,7 +301,7 @@ class MessageDeliveryService:
             raise
         except Exception:
             log.exception("Failed to receive a message")
-            return STATUS_FAILED, b"this node has failed on it; its owner finds the reason in the log"
+            return STATUS_FAILED, b"internal error on the receiving node; its operator can find the cause in the log"
 
 
 def run_message_maintenance(

@@ -103,7 +103,7 @@ class DeferredOrder:
 
 
 class OrderTable:
-    """Access to the `orders`, `deferred_orders`, `stock_reservations`, `quote_reservations` and `price_limits` tables."""
+    """Access to orders, deferred orders, stock and quote reservations, and price limits."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection

@@ -1,4 +1,4 @@
-"""This member's unpublished records: the draft of a running import, and pending edits.
+"""The local member's unpublished records: the draft of a running import, and pending edits.
 
 The publisher applies pending edits to the member's state and then clears them.
 """

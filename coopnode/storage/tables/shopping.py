@@ -1,4 +1,4 @@
-"""This member's shopping lists and remembered product choices. They are never shared with other nodes."""
+"""The local member's shopping lists and remembered product choices. They are never shared with other nodes."""
 
 from __future__ import annotations
 

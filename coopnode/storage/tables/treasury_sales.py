@@ -1,4 +1,4 @@
-"""This member's sales and purchases, and whether they are included in its published accounts.
+"""The local member's sales and purchases, and whether they are included in its published accounts.
 
 The table can be rebuilt from the direct messages.
 """

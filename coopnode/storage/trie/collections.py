@@ -1,6 +1,6 @@
 """On-disk storage of collections, as immutable chunks plus an overlay of small changes.
 
-A chunk body never changes under its ID. A single edit adds a row to the overlay (the `recent_records` table) and updates the
+A chunk body never changes under its ID. A single edit adds a row to the overlay (`recent_records`) and updates the
 chunk's entries; once a quarter of a chunk has changed, the body is rewritten. Replication can thus copy whole chunks,
 which is much faster than one row per record, while small edits stay cheap.
 

@@ -54,7 +54,7 @@ async def test_totals_are_stored_in_background(post: FakeTransport, monkeypatch:
     membership = host.context.require_membership()
 
     def count_stored(tables: Any) -> tuple[int, int]:
-        return len(tables.treasury_totals.roots()), len(
+        return len(tables.treasury_totals.get_roots()), len(
             LedgerSnapshot(tables, membership).reconcile(AccountingPeriod(0, 999_912)).totals
         )
 

@@ -267,7 +267,7 @@ TRIGGERS: dict[RejectionReason, Callable[[], object]] = {
     RejectionReason.WRONG_SECRETARY: trigger_wrong_leader,
     RejectionReason.WRONG_STATE: lambda: validate_block_with(state=bytes(32)),
     RejectionReason.WRONG_TIME: lambda: validate_block_with(time_ms=GENESIS_MS - 1),
-    RejectionReason.BAD_ACT: lambda: validate_block_with(actions=[{"act": "expel"}]),
+    RejectionReason.BAD_ACT: lambda: validate_block_with(acts=[{"act": "expel"}]),
     RejectionReason.NOT_ENOUGH_FINALS: trigger_not_enough_finals,
     RejectionReason.INVITATION_VOID: trigger_invitation_void,
     RejectionReason.CRITERIA_UNMET: lambda: admit_with_attestation(attesters=2),

@@ -44,7 +44,7 @@ UNORDERED_METHODS = {
 """Methods whose callers treat the result as a set or ignore the order of ties."""
 ROW_ID_METHODS = {"messages.add", "messages.list_after", "messages.get_last_seq", "notifications.list_undelivered"}
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
-ROW_ID_ARGUMENTS = {"before": MAX_INT64, "count": 0, "seq": 0, "notification_id": 2**40}
+ROW_ID_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "notification_id": 2**40}
 """Fixed values for parameters that take row IDs."""
 
 

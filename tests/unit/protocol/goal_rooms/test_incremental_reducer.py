@@ -49,7 +49,7 @@ def test_incremental_reduce_matches_full_reduce(steps: list[Any]) -> None:
     nodes = [copy_replica(make_full_room()) for _ in PARTICIPANTS]
     for node_index, change_index, a, b, is_delivered in steps:
         before = copy_replica(nodes[node_index])
-        entry = nodes[node_index].write(
+        entry = nodes[node_index].write_entry(
             PARTICIPANTS[node_index], CHANGE_FACTORIES[change_index](nodes[node_index], a, b)
         )
         result = reduce_incrementally(before, nodes[node_index])
@@ -57,7 +57,7 @@ def test_incremental_reduce_matches_full_reduce(steps: list[Any]) -> None:
         assert result[0].has_seen_all(entry.entry_id)
         if is_delivered:
             before = copy_replica(nodes[a])
-            nodes[a].take(nodes[node_index])
+            nodes[a].merge(nodes[node_index])
             reduce_incrementally(before, nodes[a])
 
 

@@ -97,9 +97,9 @@ STEPS = st.lists(
 def test_replicas_converge_after_exchanging_entries(steps: list[Any], rng: Any) -> None:
     nodes = [copy_replica(make_full_room()) for _ in PARTICIPANTS]
     for node_index, change_index, a, b, is_delivered in steps:
-        nodes[node_index].write(PARTICIPANTS[node_index], CHANGE_FACTORIES[change_index](nodes[node_index], a, b))
+        nodes[node_index].write_entry(PARTICIPANTS[node_index], CHANGE_FACTORIES[change_index](nodes[node_index], a, b))
         if is_delivered:
-            nodes[a].take(nodes[node_index])
+            nodes[a].merge(nodes[node_index])
     sync_replicas(*nodes)
     rooms = [node.room for node in nodes]
     assert rooms == [rooms[0]] * len(nodes)

@@ -153,12 +153,17 @@ def support_self_only(ballots: list[BallotRef]) -> dict[bytes, list[bytes]]:
 @pytest.mark.parametrize(
     ("poll", "name", "mutant"),
     [
-        pytest.param(make_scenario("", "", "3"), "support_needed", lambda tellers: 1, id="one list suffices"),
-        pytest.param(make_scenario("1", "1", ""), "support_needed", quorum_size, id="all lists required"),
+        pytest.param(make_scenario("", "", "3"), "support_threshold", lambda tellers: 1, id="one list suffices"),
+        pytest.param(make_scenario("1", "1", ""), "support_threshold", quorum_size, id="all lists required"),
         pytest.param(
-            make_scenario("5", "", "3"), "_supporting", support_by_revision, id="higher revisions support lower ones"
+            make_scenario("5", "", "3"),
+            "_get_supporting_ballots",
+            support_by_revision,
+            id="higher revisions support lower ones",
         ),
-        pytest.param(make_scenario("5", "1", ""), "_supporting", support_self_only, id="ballot supports only itself"),
+        pytest.param(
+            make_scenario("5", "1", ""), "_get_supporting_ballots", support_self_only, id="ballot supports only itself"
+        ),
     ],
 )
 def test_mutated_rule_admits_late_ballot_or_loses_timely_one(

@@ -55,10 +55,10 @@ INVALID_BLOCKS: list[tuple[str, Callable[[CoopHarness], Block], RejectionReason]
     ("wrong state hash", lambda harness: harness.make_block(state=derive_bytes("state")), RejectionReason.WRONG_STATE),
     (
         "actions not reflected in state",
-        lambda harness: harness.make_block(actions=[harness.make_admit_action(NEWCOMER)]),
+        lambda harness: harness.make_block(acts=[harness.make_admit_action(NEWCOMER)]),
         RejectionReason.WRONG_STATE,
     ),
-    ("unknown action", lambda harness: harness.make_block(actions=[{"act": "expel"}]), RejectionReason.BAD_ACT),
+    ("unknown action", lambda harness: harness.make_block(acts=[{"act": "expel"}]), RejectionReason.BAD_ACT),
 ]
 
 

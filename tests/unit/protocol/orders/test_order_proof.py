@@ -69,7 +69,13 @@ def make_accepted_order_messages(chain: RecordingCoop) -> list[DirectMessage]:
 
 
 def make_receipt(chain: RecordingCoop, message: DirectMessage, by: MemberSigner = BERT, **changes: Any) -> bytes:
-    fields = {"member_id": by.member_id, "to": message.member_id, "letter": message.message_id, "at_ms": 5, **changes}
+    fields = {
+        "member_id": by.member_id,
+        "recipient_id": message.member_id,
+        "letter": message.message_id,
+        "at_ms": 5,
+        **changes,
+    }
     return envelopes.sign_packet(envelopes.RECEIPT, epoch=0, coop_id=chain.coop_id, seed=by.seed, **fields).to_bytes()
 
 

@@ -177,7 +177,9 @@ def test_sales_root_is_order_independent() -> None:
 def test_storefront_commission_is_billed_once_due() -> None:
     def commission_message(number: int, amount_minor: int, currency: str = "EUR", **flags: bool) -> DirectMessage:
         body = {"amount_minor": amount_minor, "currency": currency, **flags}
-        return cast("DirectMessage", SimpleNamespace(body=body, member_id=b"o" * 20, to=[BUYER], sent_ms=number))
+        return cast(
+            "DirectMessage", SimpleNamespace(body=body, member_id=b"o" * 20, recipients=[BUYER], sent_ms=number)
+        )
 
     messages = [
         commission_message(1, 90, due=False, on_bill=True),

@@ -118,11 +118,13 @@ def test_large_result_fits_in_a_block() -> None:
     assert len(encode([list(round_row) for round_row in count.rounds])) < 6_000
 
 
-PROGRAM = (
-    "\nfrom protocol import methods\nfrom tests.unit.protocol.tally_strategies import "
-    "make_question\n\nballots = [[a, b, 8 - a] for a in range(9) for b in range(9) if len({a, b, 8 - a}) == "
-    '3]\nprint(methods.count_choices(make_question("ranked", 9, 4), ballots))\n'
-)
+PROGRAM = """
+from coopnode.protocol.governance import tally
+from tests.unit.protocol.tally_strategies import make_question
+
+ballots = [[a, b, 8 - a] for a in range(9) for b in range(9) if len({a, b, 8 - a}) == 3]
+print(tally.count_choices(make_question("ranked", 9, 4), ballots))
+"""
 
 
 def test_result_is_independent_of_hash_seed() -> None:
