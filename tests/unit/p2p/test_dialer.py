@@ -36,7 +36,7 @@ class FakeGossipService:
 
     peer: bytes | None = None
     opened: list[str] = field(default_factory=list)
-    links: set[PeerConnection] = field(default_factory=set)
+    connections: set[PeerConnection] = field(default_factory=set)
 
     def get_neighbors(self) -> dict[bytes, OverlayConnection]:
         return {}

@@ -405,7 +405,9 @@ async def test_rotation_looks_forged_without_identity_request(
     """Control: judged by the local identity log alone, an honest peer is banned."""
     anna, core = node_and_peer
     original = misbehavior.classify_bad_signature
-    monkeypatch.setattr(misbehavior, "classify_bad_signature", lambda *row, told: original(*row, has_peer_log=True))
+    monkeypatch.setattr(
+        misbehavior, "classify_bad_signature", lambda *row, has_peer_log: original(*row, has_peer_log=True)
+    )
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await peer.send(PushMessage([sign_head_with(rotate_keys(core), core, 1)], [], []))
         await wait_until(lambda: peer.closed is not None, "for the disconnect")

@@ -268,11 +268,11 @@ def respond_with(body: bytes) -> Callable[[web.Request], Awaitable[web.StreamRes
 
 
 def accept_unverified(
-    _: Transaction, __: Any, answered: bytes, data: bytes, *, asked: tuple[bytes, str]
+    _: Transaction, __: Any, responder_id: bytes, data: bytes, *, requested: tuple[bytes, str]
 ) -> ForwardedResult:
     """Accept a response without verifying it."""
     rows = proved_records.decode_proved_records(data).rows
-    return ForwardedResult(answered, 1, (VerifiedListing(asked[1], rows[0], rows[1], is_stale=False),))
+    return ForwardedResult(responder_id, 1, (VerifiedListing(requested[1], rows[0], rows[1], is_stale=False),))
 
 
 async def build_forgeries(

@@ -62,13 +62,13 @@ class StoredChain(CoopHarness):
         assert self.store is not None
         return self.store
 
-    def extract(self, *keys: bytes) -> bytes:
+    def build_proof(self, *keys: bytes) -> bytes:
         assert self.stored_membership is not None
         return self.database.read(state_proofs.build_state_proof, self.stored_membership, keys or (FEE,))
 
     def check(self) -> VerifiedState:
         """Verify a state proof for the latest block as an outsider would."""
-        proof = governance_state_proofs.verify_state_proof(self.extract(), self.coop_id)
+        proof = governance_state_proofs.verify_state_proof(self.build_proof(), self.coop_id)
         assert (proof.slot, proof.get_policy_entry("fee_bp")) == (self.state.slot, self.state.standing["fee_bp"])
         return proof
 
@@ -76,8 +76,8 @@ class StoredChain(CoopHarness):
     def last_signers(self) -> set[bytes]:
         return {final.member_id for final in blocks.decode_certificate(self.chain[-1]).finals}
 
-    def steps(self) -> int:
-        return len(decode(self.extract(), MAX_MESSAGE_BYTES)[3])
+    def count_steps(self) -> int:
+        return len(decode(self.build_proof(), MAX_MESSAGE_BYTES)[3])
 
 
 @pytest.fixture
@@ -98,17 +98,17 @@ def create_chain(tmp_path: Path) -> Iterator[Any]:
 
 def test_every_block_of_growing_coop_is_provable(create_chain: Any) -> None:
     chain = create_chain(1)
-    assert (chain.steps(), chain.check().slot) == (0, 0)
+    assert (chain.count_steps(), chain.check().slot) == (0, 0)
     for number in range(2, 12):
         chain.admit(make_member(number))
         chain.check()
-        chain.write(days=1)
+        chain.commit_block(days=1)
         chain.check()
-    assert chain.roster.teller_epoch > 4
+    assert chain.state.teller_epoch > 4
     # The founder was the only teller at first, so one step suffices for a block that the founder signed.
     while make_member(1).member_id not in chain.last_signers:
-        chain.write()
-    assert chain.steps() == 1
+        chain.commit_block()
+    assert chain.count_steps() == 1
 
 
 def test_proofs_stay_short_under_member_churn(create_chain: Any) -> None:
@@ -118,32 +118,36 @@ def test_proofs_stay_short_under_member_churn(create_chain: Any) -> None:
     for number in range(5, 25):
         chain.admit(make_member(number))
         for _ in range(6):
-            chain.write(days=10)
+            chain.commit_block(days=10)
         chain.check()
-        max_steps = max(max_steps, chain.steps())
-        leaver = chain.by_id(chain.roster.active[number % len(chain.roster.active)])
-        if len(chain.roster.active) > 4:
-            chain.write(
-                {"act": "leave", "statement": to_wire(chain.says(leaver, LEAVE, slot=chain.roster.slot, why=""))}
+        max_steps = max(max_steps, chain.count_steps())
+        leaver = chain.get_member(chain.state.active[number % len(chain.state.active)])
+        if len(chain.state.active) > 4:
+            chain.commit_block(
+                {
+                    "act": "leave",
+                    "statement": to_wire(chain.sign_statement(leaver, LEAVE, slot=chain.state.slot, why="")),
+                }
             )
         chain.check()
-    assert chain.roster.teller_epoch == 40
+    assert chain.state.teller_epoch == 40
     assert max_steps <= 20  # one step per new teller and almost none for those who leave
-    assert len(chain.extract()) < 60_000
+    assert len(chain.build_proof()) < 60_000
 
 
 def test_proof_verifies_after_teller_is_rekeyed_by_vote(create_chain: Any) -> None:
     chain = create_chain(4)
     anna, *others = chain.members
     changed, statement = rotate_signing_key(anna, by=b"k" * 32)
-    chain.enact("rekey", member=anna.member_id, statement=to_wire(statement), by=others[0])
+    chain.enact("rekey", member=anna.member_id, statement=to_wire(statement), proposer=others[0])
     chain.check()
-    while chain.secretary().member_id == anna.member_id:
-        chain.adopt(chain.run(chain.page(), signers=others))
-    block = chain.wait(1).page()
-    chain.adopt(
+    while chain.get_leader().member_id == anna.member_id:
+        chain.apply_certificate(chain.make_certificate(chain.make_block(), signers=others))
+    block = chain.advance_clock(1).make_block()
+    chain.apply_certificate(
         FinalityCertificate(
-            (block,), (chain.final(block, changed, epoch=1), *(chain.final(block, teller) for teller in others[:2]))
+            (block,),
+            (chain.sign_final(block, changed, epoch=1), *(chain.sign_final(block, teller) for teller in others[:2])),
         )
     )
     chain.check()
@@ -151,17 +155,20 @@ def test_proof_verifies_after_teller_is_rekeyed_by_vote(create_chain: Any) -> No
 
 def test_proof_verifies_after_reconvening(create_chain: Any) -> None:
     chain = create_chain(5)
-    chain.write()
+    chain.commit_block()
     for rest in (chain.members[:4], chain.members[:3]):
-        before = chain.roster
-        calls = [chain.says(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms) for caller in rest]
-        chain.wait(30)
-        chain.roster = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.known)
-        block = chain.page()
-        chain.roster = before
-        chain.adopt(chain.run(block, signers=rest, calls=calls))
-        assert chain.check().is_whole
-        chain.write()
+        before = chain.state
+        calls = [
+            chain.sign_statement(caller, RECONVENE, parent=before.block_id, updated_at_ms=chain.now_ms)
+            for caller in rest
+        ]
+        chain.advance_clock(30)
+        chain.state = block_validation.apply_reconvene(before, calls, chain.now_ms, chain.action_context)
+        block = chain.make_block()
+        chain.state = before
+        chain.apply_certificate(chain.make_certificate(block, signers=rest, calls=calls))
+        assert chain.check().is_complete
+        chain.commit_block()
         chain.check()
     chain.admit(make_member(9))
     chain.check()
@@ -169,21 +176,21 @@ def test_proof_verifies_after_reconvening(create_chain: Any) -> None:
 
 def test_proof_shows_presence_and_absence(create_chain: Any) -> None:
     chain = create_chain(3)
-    chain.write()
+    chain.commit_block()
     anna, nobody = make_member(1).member_id, bytes(20)
     proof = governance_state_proofs.verify_state_proof(
-        chain.extract(b"member/" + anna, b"member/" + nobody), chain.coop_id
+        chain.build_proof(b"member/" + anna, b"member/" + nobody), chain.coop_id
     )
-    assert proof.get_member(anna) == chain.roster.members[anna]
+    assert proof.get_member(anna) == chain.state.members[anna]
     assert proof.get_member(nobody) is None
 
 
 def test_teller_change_finalized_with_its_parent_is_provable(create_chain: Any) -> None:
     chain = create_chain(1)
     for number in range(2, 7):
-        first = chain.page()
+        first = chain.make_block()
         invited = chain.make_admit_action(make_member(number))
-        second = chain.page(invited, before=chain.after(first))
-        chain.adopt(chain.run(first, second))
-        assert len(chain.roster.tellers) == number
+        second = chain.make_block(invited, parent_state=chain.validate_block(first))
+        chain.apply_certificate(chain.make_certificate(first, second))
+        assert len(chain.state.tellers) == number
         chain.check()

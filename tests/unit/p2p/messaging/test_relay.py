@@ -12,6 +12,7 @@ from coopnode.p2p.messaging.outbox import MAX_BACKOFF_MS, RELAY_RESEND_ATTEMPTS
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.limits import RELAY_RETENTION_MS
 from coopnode.protocol.messaging import envelopes
+from coopnode.storage import Transaction
 from coopnode.storage.tables.messages import OutboxEntry
 from tests.support.members import InMemoryCoop, MemberNode
 from tests.unit.p2p.messaging.builders import make_envelope, make_message
@@ -38,11 +39,11 @@ def queue_message(transport: FakeTransport, author: str = "anna", text: str = "x
         transport.net[author], transport.net["bert"], context.env.random_bytes(16), QUOTE_REQUEST | {"text": text}
     )
 
-    def enqueue(tables: object) -> None:
-        tables.messages.put(
+    def enqueue(tables: Transaction) -> None:
+        tables.messages.add(
             message.thread_id, message.author, 0, message.message_id, message.signed.to_bytes(), None, 0
-        )  # type: ignore[attr-defined]
-        tables.messages.send(message.message_id, bert, context.env.now_ms())  # type: ignore[attr-defined]
+        )
+        tables.messages.enqueue(message.message_id, bert, context.env.now_ms())
 
     context.write(enqueue)
     return message.message_id

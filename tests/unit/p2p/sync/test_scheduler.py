@@ -364,16 +364,16 @@ class SlotHolder:
 
 @pytest.mark.parametrize("bounded", [True, False])
 async def test_overload_returns_busy_but_block_requests_are_served(scenario: SyncScenario, bounded: bool) -> None:
-    gate: Any = scenario.anna.node.gossiper.request_limiter
-    gate._most = 2 if bounded else 10**6
+    limiter: Any = scenario.anna.node.gossiper.request_limiter
+    limiter._max_concurrent = 2 if bounded else 10**6
     names = ("bert", "cora", "dora")
     peers = [
         await scenario.peers.enter_async_context(connect_peer(scenario.contexts[name], scenario.anna, _ignore))
         for name in names
     ]
     await wait_until(lambda: len(scenario.anna.node.gossiper.get_connections()) == 3, "for the connections")
-    await wait_until(lambda: gate.waiting == 0 and gate._active == 0, "until idle")
-    async with gate.turn(SlotHolder()), gate.turn(SlotHolder()):
+    await wait_until(lambda: limiter.queued_count == 0 and limiter._active == 0, "until idle")
+    async with limiter.acquire(SlotHolder()), limiter.acquire(SlotHolder()):
         for peer in peers:
             await peer.send_requests(*[ChangesRequest(0, bytes(8), 0, bytes(32))] * 3, BlocksRequest(0, 0))
         # Block requests bypass the limiter, so membership can always be verified.
@@ -388,7 +388,7 @@ async def test_overload_returns_busy_but_block_requests_are_served(scenario: Syn
             assert all(100 <= entry <= 60_000 for entry in retry)
             assert len(set(retry)) > 1, "retry delays should be jittered"
         else:
-            await wait_until(lambda: gate.waiting == 9, "for nine queued requests")
+            await wait_until(lambda: limiter.queued_count == 9, "for nine queued requests")
             assert not any(filter_received(peer, BusyMessage) for peer in peers)
     answered = 2 if bounded else 9
     await wait_until(
