@@ -107,7 +107,7 @@ class TreasuryTotalsTable:
 
     def add_totals(self, month: int, deltas: Mapping[tuple[bytes, str], MemberTotals]) -> None:
         """Add to a month's totals. *deltas* is keyed by (member ID, currency)."""
-        assignments = ", ".join(f"{column} = account_sum.{column} + excluded.{column}" for column in _TOTAL_COLUMNS)
+        assignments = ", ".join(f"{column} = treasury_totals.{column} + excluded.{column}" for column in _TOTAL_COLUMNS)
         self._db.executemany(
             "INSERT INTO treasury_totals VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
             f" ON CONFLICT (month, member_id, currency) DO UPDATE SET {assignments}",

@@ -44,8 +44,8 @@ UNORDERED_METHODS = {
 """Methods whose callers treat the result as a set or ignore the order of ties."""
 ROW_ID_METHODS = {"messages.add", "messages.list_after", "messages.get_last_seq", "notifications.list_undelivered"}
 """Methods that expose row IDs. PostgreSQL skips the IDs of rolled-back rows."""
-ROW_ID_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "notification_id": 2**40}
-"""Fixed values for parameters that take row IDs."""
+FIXED_ARGUMENTS = {"before_seq": MAX_INT64, "seq": 0, "notification_id": 2**40, "pair": (b"a", b"b")}
+"""Fixed values for parameters that take row IDs or a fixed number of items."""
 
 
 def list_table_methods() -> dict[str, Callable[..., Any]]:
@@ -117,7 +117,7 @@ def test_sqlite_and_postgres_return_same_results(tmp_path: Path, seed: int) -> N
         name = rng.choice(list(all_methods)) if step >= len(all_methods) else list(all_methods)[step]
         hints = typing.get_type_hints(all_methods[name])
         hints.pop("return", None)
-        arguments = {item: ROW_ID_ARGUMENTS.get(item, random_value(kind, rng)) for item, kind in hints.items()}
+        arguments = {item: FIXED_ARGUMENTS.get(item, random_value(kind, rng)) for item, kind in hints.items()}
         sqlite_result, postgres_result = (call_method(store, name, arguments) for store in stores)
         assert sqlite_result == postgres_result, (name, arguments)
         successes[name] += not isinstance(sqlite_result, type)
