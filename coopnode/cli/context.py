@@ -1,11 +1,7 @@
-"""Shared CLI infrastructure: context, `--json`, help examples, passphrases and error reporting.
-
-User-correctable errors are printed as one sentence; bugs still produce a traceback.
-"""
+"""Shared CLI infrastructure: context, `--json`, help examples and passphrases."""
 
 from __future__ import annotations
 
-import errno
 import os
 import sys
 from collections.abc import Callable, Iterator
@@ -25,7 +21,6 @@ from coopnode.common.errors import NodeError
 PASSPHRASE_ENV_VAR = "COOPNODE_PASSPHRASE"  # noqa: S105 - (a variable name, not a secret)
 PASSPHRASE_FILE_ENV_VAR = "COOPNODE_PASSPHRASE_FILE"  # noqa: S105 - (a variable name, not a secret)
 F = TypeVar("F", bound=Callable[..., Any])
-_DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,59 +102,3 @@ def prompt_passphrase() -> str | None:
     if passphrase is None and sys.stdin is not None and sys.stdin.isatty():
         passphrase = str(click.prompt("Passphrase", hide_input=True, err=True))
     return passphrase
-
-
-class RootGroup(click.Group):
-    """The top-level command group. Reports user-correctable errors as one sentence with exit code 1."""
-
-    def main(self, *args: Any, **kwargs: Any) -> Any:
-        """Run the CLI, replacing characters that the terminal cannot encode."""
-        for stream in (sys.stdout, sys.stderr):
-            reconfigure = getattr(stream, "reconfigure", None)
-            if reconfigure is not None:
-                reconfigure(errors="replace")
-        return super().main(*args, **kwargs)
-
-    def invoke(self, context: click.Context) -> Any:
-        """Run the command and convert known errors to `ClickException`."""
-        try:
-            return super().invoke(context)
-        except Exception as error:
-            text = format_user_error(error)
-            if text is None:
-                raise
-            raise click.ClickException(output.sanitize_text(text)) from error
-
-
-def format_user_error(error: Exception) -> str | None:
-    """Return a user-facing message for `error`, or None for bugs and errors that click handles."""
-    if isinstance(error, (click.exceptions.Exit, click.ClickException, click.Abort, BrokenPipeError)):
-        return None
-    if isinstance(error, NodeError) or _is_instance_of(error, "coopnode.storage.database", "StorageError"):
-        return str(error)
-    if _is_instance_of(error, "coopnode.inventory.importers.tables", "UnreadableFileError"):
-        return str(error)
-    if _is_instance_of(error, "coopnode.catalog.search.index", "CorruptIndexError"):
-        return str(error)
-    if _is_instance_of(error, "coopnode.protocol.errors", "ProtocolError"):
-        return f"Rejected: {error}."
-    if isinstance(error, OSError):
-        return _format_os_error(error)
-    if isinstance(error, UnicodeEncodeError) or isinstance(error.__cause__, UnicodeEncodeError):
-        return "The command contains text that is not valid UTF-8. Check that your terminal uses UTF-8 and try again."
-    return None
-
-
-def _is_instance_of(error: Exception, module: str, name: str) -> bool:
-    # If the module is not loaded, it cannot have raised the error. Importing it here would slow every command.
-    loaded = sys.modules.get(module)
-    return loaded is not None and isinstance(error, getattr(loaded, name))
-
-
-def _format_os_error(error: OSError) -> str | None:
-    if error.errno in _DISK_FULL_ERRNOS:
-        return "The disk is full. Free some space and try again; no data was lost."
-    if error.errno == errno.EPIPE or error.strerror is None:
-        return None
-    suffix = f" ({os.fsdecode(error.filename)})" if isinstance(error.filename, (str, bytes)) else ""
-    return f"System error: {error.strerror}{suffix}."

@@ -92,7 +92,7 @@ def _verify_backup(file: Path, *, as_json: bool) -> None:
 @with_examples("coopnode restore mill.backup", "coopnode restore mill.backup /srv/mill")
 @pass_state
 def restore(state: CliContext, *, file: Path, folder: Path | None, as_json: bool) -> None:
-    """Restore a backup into FOLDER or the data directory.
+    """Restore a backup into a data directory.
 
     An existing node is moved aside, not deleted.
     """

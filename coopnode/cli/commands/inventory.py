@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from coopnode.cli import output
+from coopnode.cli.commands import inventory_export, inventory_import
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
 
@@ -167,3 +168,7 @@ def _get_default_currency(state: CliContext) -> str:
     from coopnode.common import config
 
     return config.load_config(state.data_dir.config).currency
+
+
+inventory.add_command(inventory_import.import_inventory)
+inventory.add_command(inventory_export.export)

@@ -21,7 +21,10 @@ _EVENTS_WITH_AMOUNTS = frozenset({"accept", "bill", "credit", "order", "paid", "
 @click.group()
 @with_examples("coopnode order list", "coopnode order accept 7c1f", "coopnode order ship 2027-00012 --carrier DHL")
 def order() -> None:
-    """Manage orders. ORDER is an order number or ID prefix."""
+    """Manage your sales and purchases.
+
+    ORDER is an order number or ID prefix.
+    """
 
 
 def _order_argument(function: F) -> F:

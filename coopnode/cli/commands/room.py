@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from coopnode.cli import output
-from coopnode.cli.commands import room_goals, room_orders
+from coopnode.cli.commands import room_goals, room_orders, testimonial
 from coopnode.cli.commands.room_goals import drop_unset_options, goal_options, run_room_action
 from coopnode.cli.commands.room_output import DEFAULT_MAX_MESSAGES, RoomPrinter, format_day, get_unique_prefix_length
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
@@ -266,5 +266,5 @@ def _print_link(state: CliContext, secret: str) -> None:
         )
 
 
-for command in (*room_goals.COMMANDS, *room_orders.COMMANDS):
+for command in (*room_goals.COMMANDS, *room_orders.COMMANDS, testimonial.give_testimonial):
     room.add_command(command)

@@ -22,7 +22,10 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 @with_examples("coopnode search rye bread", "coopnode search --limit 5 4006381333931")
 @pass_state
 def search(state: CliContext, words: tuple[str, ...], limit: int, offset: int, *, as_json: bool) -> None:
-    """Search all members' catalogs. Omit WORDS to list all."""
+    """Search all members' catalogs.
+
+    Omit WORDS to list all products.
+    """
     response = state.call("search", text=" ".join(words), limit=limit, offset=offset)
     if as_json:
         output.print_json(response)

@@ -92,11 +92,6 @@ def give_testimonial(state: CliContext, room: str, who: str, text: str, hours: s
         output.print_line(f"{response['who']} can now publish: {_format_summary(response['reference'])}")
 
 
-def add_room_commands(room: click.Group) -> None:
-    """Add the testimonial command to the `room` group."""
-    room.add_command(give_testimonial)
-
-
 def _format_summary(testimonial: dict[str, Any]) -> str:
     """Summarize a goal's result in one line."""
     summary = f"'{testimonial['goal']}' {testimonial['result'].replace('_', ' ')}"

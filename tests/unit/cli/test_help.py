@@ -1,4 +1,4 @@
-"""Check that every command has help text, an example and an entry in the CLI reference."""
+"""Tests for help texts, examples, shell completion and startup imports."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
-from functools import cache
+from itertools import takewhile
+from pathlib import Path
 
 import click
 import pytest
@@ -14,7 +15,7 @@ from click.testing import CliRunner
 
 from coopnode import __version__
 from coopnode.cli import main
-from tests.tools.reference_pages import render_cli
+from coopnode.cli.command_index import ENTRIES, TOPICS
 
 
 def walk_commands(
@@ -50,35 +51,83 @@ def test_examples_use_existing_commands() -> None:
             if not tokens or tokens[0] != "coopnode":
                 continue
             names = [word for word in tokens[1:] if not word.startswith(("-", "/"))]
-            assert names[0] in main.commands, line
+            target: click.Command = main
+            for name in takewhile(lambda name: re.fullmatch(r"[a-z-]+", name), names):
+                if isinstance(target, click.Group) and not (target.invoke_without_command and target.params):
+                    assert name in target.commands, line
+                    target = target.commands[name]
+            assert target is not main, line
             if words:
                 assert tuple(names[: len(words)]) == words, line
 
 
-@cache
-def read_reference_sections() -> dict[tuple[str, ...], str]:
-    """Return the sections of the CLI reference, keyed by command."""
-    by_command = {}
-    for part in re.split(r"^#{2,3} ", render_cli(), flags=re.M)[1:]:
-        heading, _, text = part.partition("\n")
-        words = heading.strip("` ").split()
-        if words[:1] == ["coopnode"]:
-            by_command[tuple(words[1:])] = text
-    return by_command
+def test_summaries_match_the_docstrings() -> None:
+    assert {name: entry.summary for name, entry in ENTRIES.items()} == {
+        name: command.short_help for name, command in main.commands.items()
+    }
+    assert all(command.name == name for name, command in main.commands.items())
 
 
-def test_reference_lists_exactly_the_existing_commands() -> None:
-    assert set(read_reference_sections()) == set(COMMANDS)
+def test_root_help_groups_every_command_by_topic() -> None:
+    text = CliRunner().invoke(main, ["--help"]).stdout
+    listed = []
+    for topic, entries in TOPICS.items():
+        section = text.partition(f"\n{topic}:\n")[2].partition("\n\n")[0]
+        names = re.findall(r"^  (\S+)", section, re.MULTILINE)
+        assert names == list(entries)
+        listed += names
+    assert sorted(listed) == sorted(main.commands)
 
 
-@pytest.mark.parametrize("words", COMMANDS, ids=lambda words: " ".join(words) or "coopnode")
-def test_reference_lists_every_option_and_argument(words: tuple[str, ...]) -> None:
-    text = read_reference_sections()[words]
-    for param in COMMANDS[words].params:
-        if isinstance(param, click.Option):
-            assert all(f"`{name}" in text for name in param.opts), f"{param.opts} is missing"
-        else:
-            assert (param.human_readable_name).upper() in text or isinstance(param.type, click.Choice)
+@pytest.mark.parametrize("width", [50, 80])
+def test_no_description_is_cut_off(width: int) -> None:
+    for words, group in COMMANDS.items():
+        if isinstance(group, click.Group):
+            text = "".join(CliRunner().invoke(main, [*words, "--help"], terminal_width=width).stdout.split())
+            for name, command in group.commands.items():
+                summary = "".join((command.help or "").partition("\n\n")[0].split())
+                assert summary.endswith("."), (words, name)
+                assert name + summary in text, (words, name)
+
+
+def test_short_help_option_works_everywhere() -> None:
+    for words in COMMANDS:
+        result = CliRunner().invoke(main, [*words, "-h"])
+        assert result.exit_code == 0
+        assert "-h, --help" in result.stdout
+
+
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        ("sto", ["stock", "stop", "storefront"]),
+        ("--ho", ["--home"]),
+        ("storefront license re", ["reject", "request", "revoke"]),
+        ("stock import --dr", ["--dry-run"]),
+        ("order document 7c1f inv", ["invoice"]),
+    ],
+)
+def test_bash_completion(words: str, expected: list[str], tmp_path: Path) -> None:
+    executable = tmp_path / "coopnode"
+    executable.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m coopnode "$@"\n')
+    executable.chmod(0o755)
+    script = f"""
+        PATH="{tmp_path}:$PATH"
+        eval "$(_COOPNODE_COMPLETE=bash_source coopnode)"
+        COMP_WORDS=(coopnode {words})
+        COMP_CWORD={len(words.split())}
+        _coopnode_completion coopnode
+        echo "${{COMPREPLY[@]}}"
+    """
+    command = ["bash", "-c", script]
+    assert subprocess.run(command, capture_output=True, text=True, check=True).stdout.split() == expected
+
+
+@pytest.mark.parametrize("shell", ["zsh", "fish"])
+def test_completion_script_is_available(shell: str) -> None:
+    result = CliRunner().invoke(main, prog_name="coopnode", env={"_COOPNODE_COMPLETE": f"{shell}_source"})
+    assert result.exit_code == 0
+    assert f"_COOPNODE_COMPLETE={shell}_complete" in result.stdout
 
 
 def test_version() -> None:
@@ -93,6 +142,7 @@ def test_usage_error_exits_with_code_2() -> None:
 def test_cli_import_loads_no_heavy_dependencies() -> None:
     script = (
         "import sys, coopnode.cli;"
+        "list(coopnode.cli.main.commands.values());"
         "print([name for name in ('aiohttp', 'tantivy', 'sqlite_utils', 'cryptography', 'rich', 'msgpack')"
         " if name in sys.modules])"
     )

@@ -27,8 +27,7 @@ def house(tmp_path: Path) -> Iterator[RoomEnvironment]:
 
 def invoke_as(house: RoomEnvironment, name: str, *args: str) -> Result:
     """Run a command against an in-memory node and deliver its messages."""
-    room = click.Group("room")
-    testimonial.add_room_commands(room)
+    room = click.Group("room", commands=[testimonial.give_testimonial])
     group = click.Group("coopnode", commands={"room": room, "testimonial": testimonial.testimonial_group})
 
     def call_operation(_: CliContext, operation: str, /, **arguments: Any) -> Any:

@@ -1,0 +1,112 @@
+"""The top-level commands by topic.
+
+A command's module is imported on first use, so `coopnode --help` imports none of them and a command imports only its
+own. To add a top-level command, add an entry to `TOPICS`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from importlib import import_module
+from inspect import cleandoc
+from typing import NamedTuple
+
+import click
+
+
+class CommandEntry(NamedTuple):
+    """What is known about a command without importing it."""
+
+    target: str
+    """`module:attribute`, relative to `coopnode.cli.commands`."""
+    summary: str
+    """The first paragraph of the command's docstring. A test checks that they match."""
+
+
+TOPICS = {
+    "Getting started": {
+        "init": CommandEntry("init:init", "Create a node: data directory, keys and settings."),
+        "coop": CommandEntry("coop:coop", "Create, join and manage your co-op."),
+        "run": CommandEntry("run:run", "Run the node until Ctrl-C or `coopnode stop`."),
+        "stop": CommandEntry("run:stop", "Stop the running node and wait for it to exit."),
+        "restart": CommandEntry("run:restart", "Restart the node with the current version and settings."),
+        "login": CommandEntry("login:login", "Print a one-time login link for your dashboard."),
+        "status": CommandEntry("status:status", "Show the status of this node."),
+        "profile": CommandEntry("init:profile", "Manage your public profile."),
+        "demo": CommandEntry("demo:demo", "Run a demo co-op of five shops on this machine."),
+    },
+    "Selling": {
+        "stock": CommandEntry("inventory:inventory", "Manage your products and stock levels."),
+        "feed": CommandEntry("feed:feed", "Sync your products from a file, URL or web shop."),
+        "order": CommandEntry("order_actions:order", "Manage your sales and purchases."),
+        "shipping": CommandEntry("shipping:shipping", "Manage shipping methods and rates."),
+        "pickup-route": CommandEntry("pickup_route:pickup_route", "Offer consolidated delivery from several sellers."),
+        "discount": CommandEntry("discount:discount", "Manage member discounts, which guests never see."),
+        "invoice": CommandEntry("invoice:invoice", "Manage your invoice settings and payment details."),
+        "storefront": CommandEntry(
+            "storefront:storefront", "Curate storefronts and earn commission on others' products."
+        ),
+    },
+    "Buying": {
+        "search": CommandEntry("search:search", "Search all members' catalogs."),
+        "shopping-list": CommandEntry("shopping:shopping_list", "Match a shopping list to sellers and plan a route."),
+        "reorder": CommandEntry("reorder:reorder", "Track low stock as a private shopping list."),
+        "group-buy": CommandEntry("group_buy:group_buy", "Split a bulk purchase with other members (group buy)."),
+        "rfq": CommandEntry("rfq:rfq", "Post and respond to requests for quotation."),
+        "room": CommandEntry("room:room", "Work toward a goal with sellers and experts."),
+        "testimonial": CommandEntry("testimonial:testimonial_group", "Publish or hide testimonials from your buyers."),
+    },
+    "Governance": {
+        "vote": CommandEntry("vote:vote", "Propose, discuss and vote on decisions."),
+        "policy": CommandEntry("policy:policy", "Show the co-op's current policies and decision rules."),
+        "minutes": CommandEntry("minutes:minutes", "Read, print and verify the minutes."),
+        "treasury": CommandEntry("treasury:treasury", "View the co-op's fees, contributions and spending."),
+        "guide": CommandEntry("guide:guide", "Read co-op guides, or write them as an elected editor."),
+        "brand": CommandEntry("brand:brand", "List co-op brands, or manage them as an elected steward."),
+        "verify": CommandEntry("verify:verify", "Verify a proof without trusting the node that sent it."),
+    },
+    "Network": {
+        "peers": CommandEntry("status:peers", "List the connected peers."),
+        "sync": CommandEntry("sync:sync", "Catch up with connected peers and wait until in sync."),
+        "outbox": CommandEntry("order:show_outbox", "Show undelivered messages, which are being retried."),
+        "publish": CommandEntry("status:publish", "Publish pending changes without waiting for peers."),
+        "takeover": CommandEntry("status:takeover", "Resume publishing after a duplicate node was detected."),
+        "simulate": CommandEntry("simulate:simulate", "Simulate a co-op in virtual time using the real protocol."),
+    },
+    "Administration": {
+        "doctor": CommandEntry("doctor:doctor", "Check this node for problems and suggest fixes."),
+        "service": CommandEntry("service:service", "Run this node as a systemd service."),
+        "backup": CommandEntry("backup:backup", "Back up this node to a single file, even while it runs."),
+        "restore": CommandEntry("backup:restore", "Restore a backup into a data directory."),
+        "key": CommandEntry("key:key", "Rotate, encrypt and inspect this member's keys."),
+        "notify": CommandEntry("status:notify", "Send a test notification by webhook and email."),
+        "host": CommandEntry("host:host", "Host sellers who do not run their own node."),
+        "db": CommandEntry("db:db", "Move the database between SQLite and PostgreSQL."),
+        "worker": CommandEntry("worker:worker", "Serve buyers from a remote node's PostgreSQL database."),
+    },
+}
+ENTRIES = {name: entry for entries in TOPICS.values() for name, entry in entries.items()}
+
+
+class LazyCommands(Mapping[str, click.Command]):
+    """Maps names to top-level commands, importing each on access."""
+
+    def __getitem__(self, name: str) -> click.Command:
+        module, _, attribute = ENTRIES[name].target.partition(":")
+        command: click.Command = getattr(import_module(f"coopnode.cli.commands.{module}"), attribute)
+        _set_short_help(command)
+        return command
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(ENTRIES)
+
+    def __len__(self) -> int:
+        return len(ENTRIES)
+
+
+def _set_short_help(command: click.Command) -> None:
+    # Click truncates a summary that it derives itself, but wraps an explicit one.
+    command.short_help = " ".join(cleandoc(command.help or "").partition("\n\n")[0].split())
+    if isinstance(command, click.Group):
+        for subcommand in command.commands.values():
+            _set_short_help(subcommand)

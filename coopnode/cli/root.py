@@ -1,0 +1,61 @@
+"""The top-level command group: help by topic, shell completion and error reporting."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import MutableMapping
+from itertools import takewhile
+from typing import TYPE_CHECKING, Any, cast
+
+import click
+
+from coopnode.cli.command_index import ENTRIES, TOPICS, LazyCommands
+from coopnode.cli.errors import report_errors
+
+if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem
+
+_JSON_KEY = "coopnode.json"
+
+
+class RootGroup(click.Group):
+    """The `coopnode` command. Its subcommands are listed in `command_index.TOPICS`."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.commands = cast("MutableMapping[str, click.Command]", LazyCommands())
+
+    def main(self, *args: Any, **kwargs: Any) -> Any:
+        """Run the CLI, replacing characters that the terminal cannot encode."""
+        for stream in (sys.stdout, sys.stderr):
+            reconfigure = getattr(stream, "reconfigure", None)
+            if reconfigure is not None:
+                reconfigure(errors="replace")
+        return super().main(*args, **kwargs)
+
+    def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
+        """Parse the global options, and record whether errors are to be printed as JSON."""
+        # `--json` belongs to the subcommand, but a usage error can occur before it is parsed.
+        context.meta[_JSON_KEY] = "--json" in takewhile(lambda arg: arg != "--", args)
+        with report_errors(as_json=context.meta[_JSON_KEY]):
+            return super().parse_args(context, args)
+
+    def invoke(self, context: click.Context) -> Any:
+        """Run the subcommand and report user-correctable errors."""
+        with report_errors(as_json=context.meta[_JSON_KEY]):
+            return super().invoke(context)
+
+    def format_commands(self, _context: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands by topic."""
+        width = max(map(len, ENTRIES))
+        for topic, entries in TOPICS.items():
+            with formatter.section(topic):
+                formatter.write_dl([(name.ljust(width), entry.summary) for name, entry in entries.items()])
+
+    def shell_complete(self, context: click.Context, incomplete: str) -> list[CompletionItem]:
+        """Complete command names and options without importing any command."""
+        from click.shell_completion import CompletionItem
+
+        names = sorted(name for name in ENTRIES if name.startswith(incomplete))
+        commands = [CompletionItem(name, help=ENTRIES[name].summary) for name in names]
+        return [*commands, *click.Command.shell_complete(self, context, incomplete)]

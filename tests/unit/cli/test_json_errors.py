@@ -1,0 +1,49 @@
+"""Tests for errors of commands called with `--json`."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.unit.cli.runner import NodeCli
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> NodeCli:
+    return NodeCli(tmp_path_factory.mktemp("node")).init_node()
+
+
+def read_error(node: NodeCli, *args: str, exit_code: int = 1) -> Any:
+    result = node.invoke(*args, "--json")
+    assert (result.exit_code, result.stdout) == (exit_code, "")
+    return json.loads(result.stderr)["error"]
+
+
+@pytest.mark.parametrize(
+    ("args", "code"),
+    [(("order", "show", "2027-99999"), "not_found"), (("rfq", "add", "rye", "--budget", "much"), "bad_input")],
+)
+def test_error_has_a_code_and_the_usual_message(node: NodeCli, args: tuple[str, ...], code: str) -> None:
+    assert read_error(node, *args) == {"code": code, "message": node.run_failing(*args).removeprefix("Error: ")}
+
+
+def test_running_node_reports_the_same_error(node: NodeCli) -> None:
+    offline = read_error(node, "order", "show", "2027-99999")
+    with node.run_node():
+        assert read_error(node, "order", "show", "2027-99999") == offline
+
+
+@pytest.mark.parametrize("args", [("stock", "set", "A"), ("stock", "list", "--x"), ("frobnicate",), ("--x", "status")])
+def test_usage_error_keeps_exit_code_2(node: NodeCli, args: tuple[str, ...]) -> None:
+    assert read_error(node, *args, exit_code=2)["code"] == "usage"
+
+
+def test_system_error_has_a_code(node: NodeCli, tmp_path: Path) -> None:
+    assert read_error(node, "stock", "export", str(tmp_path / "missing" / "stock.csv"))["code"] == "system"
+
+
+def test_json_after_double_dash_is_an_argument(node: NodeCli) -> None:
+    assert node.run_failing("order", "show", "--", "--json").startswith("Error: ")
