@@ -310,4 +310,4 @@ def print_members(rows: Iterable[dict[str, Any]]) -> None:
         for member in rows
     ]
     if table_rows:
-        print_table(("member", "id", ">listings", "complete", "said"), table_rows)
+        print_table(("member", "id", ">listings", "complete", "updated"), table_rows)

@@ -22,15 +22,15 @@ from coopnode.common.errors import InvalidInputError, NodeError
 
 
 @click.command()
-@click.argument("place", type=click.Path(path_type=Path))
+@click.argument("place", metavar="PATH", type=click.Path(path_type=Path))
 @click.option(
     "--passphrase",
-    "sealed",
+    "encrypt",
     is_flag=True,
     help=f"Encrypt the backup. Prompts for a passphrase, or reads {PASSPHRASE_ENV_VAR}.",
 )
 @click.option("--keep", type=click.IntRange(1), help="Keep only this many backups in the directory.")
-@click.option("--check", is_flag=True, help="Verify the backup at PLACE instead of creating one.")
+@click.option("--check", is_flag=True, help="Verify the backup at PATH instead of creating one.")
 @json_option
 @with_examples(
     "coopnode backup mill.backup",
@@ -38,24 +38,24 @@ from coopnode.common.errors import InvalidInputError, NodeError
     "coopnode backup --check mill.backup",
 )
 @pass_state
-def backup(state: CliContext, *, place: Path, sealed: bool, keep: int | None, check: bool, as_json: bool) -> None:
+def backup(state: CliContext, *, place: Path, encrypt: bool, keep: int | None, check: bool, as_json: bool) -> None:
     """Back up this node to a single file, even while it runs.
 
-    PLACE is a new file, or a directory in which a timestamped file is created.
+    PATH is a new file, or a directory in which a timestamped file is created.
     """
     if check:
-        if sealed or keep is not None:
+        if encrypt or keep is not None:
             raise InvalidInputError("--check cannot be combined with --passphrase or --keep.")
         _verify_backup(place, as_json=as_json)
         return
     if keep is not None and not place.is_dir():
-        raise InvalidInputError("--keep requires PLACE to be a directory.")
+        raise InvalidInputError("--keep requires PATH to be a directory.")
     state.data_dir.check_exists()
     from coopnode.common.environment import Environment
     from coopnode.core import keystore
     from coopnode.node import backup as node_backup
 
-    passphrase = get_new_passphrase() if sealed else None
+    passphrase = get_new_passphrase() if encrypt else None
     with node_backup.backup_lock(state.data_dir), state.open_client() as client:
         file = node_backup.write_backup(state.data_dir, client.call("backup.copy"), place, Environment(), passphrase)
     removed = [] if keep is None else node_backup.prune_backups(file, keep)
@@ -65,7 +65,7 @@ def backup(state: CliContext, *, place: Path, sealed: bool, keep: int | None, ch
     output.print_line(f"Backup created: {file} ({file.stat().st_size / 1e6:,.1f} MB).")
     if removed:
         output.print_line(f"Older backups removed: {len(removed)}.")
-    if not sealed and not keystore.is_encrypted(state.data_dir.keys):
+    if not encrypt and not keystore.is_encrypted(state.data_dir.keys):
         output.print_line("This file contains your unencrypted keys. Store it securely, or use --passphrase next time.")
     if (state.data_dir.path / "hosted").is_dir():
         output.print_line(
@@ -87,7 +87,7 @@ def _verify_backup(file: Path, *, as_json: bool) -> None:
 
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
-@click.argument("folder", type=click.Path(path_type=Path, file_okay=False), required=False)
+@click.argument("folder", metavar="[DIRECTORY]", type=click.Path(path_type=Path, file_okay=False), required=False)
 @json_option
 @with_examples("coopnode restore mill.backup", "coopnode restore mill.backup /srv/mill")
 @pass_state

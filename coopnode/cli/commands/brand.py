@@ -43,13 +43,13 @@ def list_brands(state: CliContext, *, as_json: bool) -> None:
 @click.argument("name")
 @click.option("--text", help="Description of the brand.")
 @click.option("--guide", help="Name of the guide that describes the brand's requirements.")
-@click.option("--mark", help="URL of the logo shown next to products.")
+@click.option("--logo", "mark", help="URL of the logo shown next to products.")
 @json_option
 @with_examples("coopnode brand set 'Valley Bread' --text 'Baked here, from grain grown here' --guide valley-bread")
 @pass_state
-def set_brand(state: CliContext, /, name: str, *, as_json: bool, **said: str | None) -> None:
+def set_brand(state: CliContext, /, name: str, *, as_json: bool, **fields: str | None) -> None:
     """Create or update the brand NAME."""
-    _print_result(state.call_and_broadcast("brand.set", name=name, **said), f"Saved brand '{name}'.", as_json=as_json)
+    _print_result(state.call_and_broadcast("brand.set", name=name, **fields), f"Saved brand '{name}'.", as_json=as_json)
 
 
 @brand.command("remove")
@@ -72,9 +72,9 @@ def remove_brand(state: CliContext, name: str, *, as_json: bool) -> None:
 @json_option
 @with_examples("coopnode brand grant 'Valley Bread' 'The Mill' --category 'Food > Bread' --until 2027-12-31")
 @pass_state
-def grant_brand_license(state: CliContext, /, name: str, member: str, *, as_json: bool, **said: Any) -> None:
+def grant_brand_license(state: CliContext, /, name: str, member: str, *, as_json: bool, **fields: Any) -> None:
     """License the brand NAME to MEMBER."""
-    response = state.call_and_broadcast("brand.allow", brand=name, member=member, **said)
+    response = state.call_and_broadcast("brand.allow", brand=name, member=member, **fields)
     _print_result(response, f"Licensed '{name}' to {member}.", as_json=as_json)
 
 
@@ -94,7 +94,7 @@ def _format_scope(grant: dict[str, Any]) -> str:
     parts = [" > ".join(grant["category"]), grant["tag"], ", ".join(grant["skus"])]
     if grant["until_ms"]:
         day = datetime.fromtimestamp(grant["until_ms"] / 1_000, UTC).strftime("%Y-%m-%d")
-        parts.append(f"until {day}{' (over)' if grant['is_over'] else ''}")
+        parts.append(f"until {day}{' (expired)' if grant['is_over'] else ''}")
     return ", ".join(filter(None, parts)) or "everything"
 
 

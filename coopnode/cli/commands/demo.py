@@ -16,7 +16,9 @@ from coopnode.cli.context import with_examples
 
 @click.command()
 @click.option("--once", is_flag=True, help="Run all checks and exit, with code 0 if they pass.")
-@click.option("--folder", type=click.Path(path_type=Path, file_okay=False), help="Directory for the demo's data.")
+@click.option(
+    "--dir", "folder", type=click.Path(path_type=Path, file_okay=False), help="Directory for the demo's data."
+)
 @with_examples("coopnode demo", "coopnode demo --once")
 def demo(folder: Path | None, *, once: bool) -> None:
     """Run a demo co-op of five shops on this machine.

@@ -31,22 +31,24 @@ def discount() -> None:
 @click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
 @click.option("--tag", default="", help="Limit to products with this tag.")
 @click.option("--sku", "skus", multiple=True, help="Limit to this product. Repeatable.")
-@click.option("--from-packs", default="", help="Minimum quantity.")
-@click.option("--on-steps", is_flag=True, help="Also apply the percentage to price tiers.")
+@click.option("--min-quantity", "from_packs", default="", help="Minimum quantity.")
+@click.option("--on-tiers", "on_steps", is_flag=True, help="Also apply the percentage to price tiers.")
 @click.option("--until", default="", help="Last valid day, such as 2026-12-31.")
 @json_option
 @with_examples(
     "coopnode discount set 'Among neighbours' --percent 10",
-    "coopnode discount set 'Flour by the sack' --price 18.50 --sku flour-25 --from-packs 4 --until 2026-12-31",
+    "coopnode discount set 'Flour by the sack' --price 18.50 --sku flour-25 --min-quantity 4 --until 2026-12-31",
 )
 @pass_state
-def set_discount(state: CliContext, /, name: str, *, criterion: str, mutual: bool, as_json: bool, **said: Any) -> None:
+def set_discount(
+    state: CliContext, /, name: str, *, criterion: str, mutual: bool, as_json: bool, **fields: Any
+) -> None:
     """Create or replace the member discount NAME."""
-    chosen = {"criterion": bool(criterion), "mutual": mutual, "named": bool(said["members"])}
+    chosen = {"criterion": bool(criterion), "mutual": mutual, "named": bool(fields["members"])}
     if sum(chosen.values()) > 1:
         raise InvalidInputError("Use only one of --member, --criterion and --mutual.")
     audience = next((kind for kind, is_chosen in chosen.items() if is_chosen), "members")
-    response = state.call("discount.set", name=name, who=audience, criterion=criterion, **said)
+    response = state.call("discount.set", name=name, who=audience, criterion=criterion, **fields)
     output.print_published(response, f"Saved discount '{name}'. It is visible to members only.", as_json=as_json)
 
 
@@ -101,5 +103,5 @@ def _format_scope(entry: dict[str, Any]) -> str:
         parts.append(f"minimum quantity {entry['from_packs']}")
     if entry["until_ms"]:
         day = datetime.fromtimestamp(entry["until_ms"] / 1_000, UTC).strftime("%Y-%m-%d")
-        parts.append(f"until {day}{' (over)' if entry['is_over'] else ''}")
+        parts.append(f"until {day}{' (expired)' if entry['is_over'] else ''}")
     return ", ".join(filter(None, parts)) or "everything"

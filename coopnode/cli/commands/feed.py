@@ -25,7 +25,7 @@ _OUTCOME_LABELS = {
 }
 
 
-_SALE_STATUS_LABELS = {"told": "knows", "waits": "pending", "given-up": "not delivered"}
+_SALE_STATUS_LABELS = {"told": "delivered", "waits": "pending", "given-up": "not delivered"}
 
 
 @click.group()
@@ -67,7 +67,7 @@ def add_feed(
     every: int | None,
     asks: bool,
     as_json: bool,
-    **said: Any,
+    **fields: Any,
 ) -> None:
     """Add the feed NAME, which reads from ADDRESS.
 
@@ -75,8 +75,8 @@ def add_feed(
     and are stored encrypted.
     """
     location = address if address.startswith(("http://", "https://")) else str(Path(address).absolute())
-    secret = _read_credentials(prompt=asks or said["kind"] in _SHOP_KINDS)
-    response = state.call("feed.add", name=name, address=location, every_s=every, secret=secret, **said)
+    secret = _read_credentials(prompt=asks or fields["kind"] in _SHOP_KINDS)
+    response = state.call("feed.add", name=name, address=location, every_s=every, secret=secret, **fields)
     if as_json:
         output.print_json(response)
         return
@@ -108,7 +108,7 @@ def list_feeds(state: CliContext, *, as_json: bool) -> None:
         (entry["name"], entry["kind"], f"{entry['articles']:,}", _format_status(entry)) for entry in response["feeds"]
     ]
     if rows:
-        output.print_table(("feed", "kind", ">articles", "stands"), rows)
+        output.print_table(("feed", "kind", ">products", "status"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'feed')}.")
 
 
@@ -125,9 +125,9 @@ def show_feed(state: CliContext, name: str, *, as_json: bool) -> None:
         return
     output.print_line(f"{name}: {response['kind']}, {response['address']}")
     output.print_line(f"Polled every {response['every_s']} s; missing products: {response['missing']}")
-    output.print_line(f"Credentials: {'sealed' if response['has_credentials'] else 'none'}")
+    output.print_line(f"Credentials: {'encrypted' if response['has_credentials'] else 'none'}")
     output.print_line(
-        f"Imported: {output.pluralize(response['articles'], 'article')}; status: {_format_status(response)}"
+        f"Imported: {output.pluralize(response['articles'], 'product')}; status: {_format_status(response)}"
     )
 
 
@@ -158,9 +158,9 @@ def accept_feed_changes(state: CliContext, name: str, *, as_json: bool) -> None:
 
 @feed.command("pause")
 @click.argument("name")
-@click.option("--end", is_flag=True, help="Resume the feed.")
+@click.option("--resume", "end", is_flag=True, help="Resume the feed.")
 @json_option
-@with_examples("coopnode feed pause till", "coopnode feed pause till --end")
+@with_examples("coopnode feed pause till", "coopnode feed pause till --resume")
 @pass_state
 def pause_feed(state: CliContext, name: str, *, end: bool, as_json: bool) -> None:
     """Pause a feed. `feed run` still works."""
@@ -168,7 +168,7 @@ def pause_feed(state: CliContext, name: str, *, end: bool, as_json: bool) -> Non
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"The feed {name} {'goes on' if end else 'rests'}.")
+    output.print_line(f"{'Resumed' if end else 'Paused'} the feed {name}.")
 
 
 @feed.command("remove")
@@ -183,7 +183,7 @@ def remove_feed(state: CliContext, name: str, *, as_json: bool) -> None:
         output.print_json(response)
         return
     output.print_line(
-        f"Removed feed {name}. Its {output.pluralize(response['articles'], 'article')} remain in your inventory."
+        f"Removed feed {name}. Its {output.pluralize(response['articles'], 'product')} remain in your inventory."
     )
 
 
@@ -207,7 +207,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
         for entry in response["runs"]
     ]
     if rows:
-        output.print_table(("when", "read", "what", ">new", ">changed", ">gone", ">invalid rows"), rows)
+        output.print_table(("time", "read", "result", ">new", ">changed", ">removed", ">invalid rows"), rows)
     for entry in response["runs"][:1]:
         _print_problems(name, entry)
     sale_rows = [
@@ -222,7 +222,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
         for entry in response["sales"]
     ]
     if sale_rows:
-        output.print_table(("sold", "sku", ">pieces", "shop status", ">left", "remark"), sale_rows)
+        output.print_table(("sold", "sku", ">quantity", "shop status", ">left", "note"), sale_rows)
     output.print_line(f"{output.pluralize(len(rows), 'run')}.")
 
 
@@ -246,7 +246,7 @@ def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
 @feed.command("sold")
 @click.argument("name")
 @click.argument("sku")
-@click.argument("pieces", type=click.IntRange(1, 1_000_000))
+@click.argument("pieces", metavar="QUANTITY", type=click.IntRange(1, 1_000_000))
 @click.option("--location", default="", help="Stock location. Default: the main location.")
 @click.option(
     "--sale", default="", help="Unique reference, such as a receipt number, so that the sale counts only once."
@@ -257,7 +257,7 @@ def show_webhook(state: CliContext, name: str, *, as_json: bool) -> None:
 def report_sale(
     state: CliContext, name: str, sku: str, pieces: int, *, location: str, sale: str, as_json: bool
 ) -> None:
-    """Deduct PIECES of SKU, sold elsewhere, from your web shop.
+    """Deduct QUANTITY of SKU, sold elsewhere, from your web shop.
 
     If the shop is unreachable, the node retries later.
     """
@@ -284,7 +284,7 @@ def _print_run(name: str, result: dict[str, Any], *, as_json: bool) -> None:
         print_differences(result["differences"])
         output.print_line(
             f"{_OUTCOME_LABELS[result['outcome']].capitalize()}: {result['new']} new, {result['changed']} changed, "
-            f"{result['gone']} gone, of {output.pluralize(result['read'], 'article')} read."
+            f"{result['gone']} removed, of {output.pluralize(result['read'], 'product')} read."
         )
         _print_problems(name, result)
     if result["outcome"] == "failed":
@@ -310,7 +310,7 @@ def _format_run_scope(result: dict[str, Any]) -> str:
 
 def _format_status(entry: dict[str, Any]) -> str:
     if entry["paused"]:
-        return "rests"
+        return "paused"
     if entry["asks"]:
         return f"needs confirmation: {entry['trouble']}"
     if entry["failures"]:

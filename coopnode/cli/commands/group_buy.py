@@ -21,24 +21,28 @@ def group_buy() -> None:
 @click.argument("sku")
 @click.option("--title", default="", help="Name of a single piece. Default: the product title.")
 @click.option("--pieces", default=1, show_default=True, help="Pieces per unit of sale.")
-@click.option("--least", default=1, show_default=True, help="Minimum number of units for the group buy to succeed.")
+@click.option(
+    "--min-units", "least", default=1, show_default=True, help="Minimum number of units for the group buy to succeed."
+)
 @click.option("--days", default=14, show_default=True, help="Days until it closes.")
-@click.option("--most", default=0, help="Close early once this many pieces are claimed.")
-@click.option("--own", default=0, help="Pieces that you claim yourself.")
-@click.option("--spare", default=0, help="Maximum extra pieces you take to fill the last unit or reach --least.")
+@click.option("--max-total", "most", default=0, help="Close early once this many pieces are claimed.")
+@click.option("--claim", "own", default=0, help="Pieces that you claim yourself.")
+@click.option("--spare", default=0, help="Maximum extra pieces you take to fill the last unit or reach --min-units.")
 @click.option("--price", "price_each", default="", help="Maximum price per piece. Default: the current price.")
 @click.option("--may-leave", is_flag=True, help="Allow members to leave until it closes.")
 @click.option("--where", default="", help="Pickup location. Default: your address.")
 @click.option("--text", default="", help="Description.")
 @json_option
-@with_examples("coopnode group-buy open 'Anna Mill' oil --title 'Olive oil, bottle' --pieces 12 --least 2 --own 4")
+@with_examples(
+    "coopnode group-buy open 'Anna Mill' oil --title 'Olive oil, bottle' --pieces 12 --min-units 2 --claim 4"
+)
 @pass_state
-def open_group_buy(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
+def open_group_buy(state: CliContext, /, *, as_json: bool, **fields: Any) -> None:
     """Start a group buy for the product SKU of MEMBER.
 
     When it closes, your node places the order and distributes the shares.
     """
-    response = state.call("pool.open", **said)
+    response = state.call("pool.open", **fields)
     if as_json:
         output.print_json(response)
         return
@@ -71,17 +75,19 @@ def list_group_buys(state: CliContext, *, as_json: bool) -> None:
         for entry in response["pools"]
     ]
     if rows:
-        output.print_table(("pool", "organiser", ">a piece", ">taken", ">missing", "state", "closes", ">yours"), rows)
-    output.print_line(f"{output.pluralize(len(rows), 'pool')}.")
+        output.print_table(
+            ("group buy", "organizer", ">unit price", ">claimed", ">missing", "state", "closes", ">yours"), rows
+        )
+    output.print_line(f"{output.pluralize(len(rows), 'group buy')}.")
 
 
 @group_buy.command("show")
-@click.argument("pool")
+@click.argument("pool", metavar="GROUP_BUY")
 @json_option
 @with_examples("coopnode group-buy show olive")
 @pass_state
 def show_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
-    """Show the group buy POOL, given by a name prefix.
+    """Show GROUP_BUY, given by a name prefix.
 
     The organizer also sees the participants.
     """
@@ -107,13 +113,13 @@ def show_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
 
 
 @group_buy.command("join")
-@click.argument("pool")
+@click.argument("pool", metavar="GROUP_BUY")
 @click.argument("pieces", type=click.IntRange(1))
 @json_option
 @with_examples("coopnode group-buy join olive 6")
 @pass_state
 def join_group_buy(state: CliContext, pool: str, pieces: int, *, as_json: bool) -> None:
-    """Commit to PIECES of the group buy POOL.
+    """Commit to PIECES of GROUP_BUY.
 
     This is binding: your node orders automatically when the goods arrive.
     """
@@ -125,12 +131,12 @@ def join_group_buy(state: CliContext, pool: str, pieces: int, *, as_json: bool) 
 
 
 @group_buy.command("leave")
-@click.argument("pool")
+@click.argument("pool", metavar="GROUP_BUY")
 @json_option
 @with_examples("coopnode group-buy leave olive")
 @pass_state
 def leave_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
-    """Leave the group buy POOL, if it is open and allows it."""
+    """Leave GROUP_BUY, if it is open and allows it."""
     response = state.call("pool.leave", pool=pool)
     if as_json:
         output.print_json(response)
@@ -139,13 +145,13 @@ def leave_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
 
 
 @group_buy.command("close")
-@click.argument("pool")
-@click.option("--off", is_flag=True, help="Cancel the group buy without ordering.")
+@click.argument("pool", metavar="GROUP_BUY")
+@click.option("--cancel", "off", is_flag=True, help="Cancel the group buy without ordering.")
 @json_option
-@with_examples("coopnode group-buy close olive", "coopnode group-buy close olive --off")
+@with_examples("coopnode group-buy close olive", "coopnode group-buy close olive --cancel")
 @pass_state
 def close_group_buy(state: CliContext, pool: str, *, off: bool, as_json: bool) -> None:
-    """Close your group buy POOL early and place the order."""
+    """Close your GROUP_BUY early and place the order."""
     response = state.call("pool.close", pool=pool, off=off)
     if as_json:
         output.print_json(response)

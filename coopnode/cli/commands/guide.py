@@ -41,7 +41,7 @@ def list_guides(state: CliContext, language: str, *, as_json: bool) -> None:
             )
             for entry in response["guides"]
         ]
-        output.print_table(("page", "title", "language", ">version", "written", "by", "for"), rows)
+        output.print_table(("name", "title", "language", ">version", "updated", "by", "for"), rows)
     else:
         output.print_line(
             "The co-op has no guides yet. Editors write them; elect one with `coopnode vote propose --elect editor`."
@@ -65,7 +65,7 @@ def show_guide(state: CliContext, name: str, language: str, number: int | None, 
     output.print_line()
     output.print_line(response["text"], multiline=True)
     output.print_line()
-    columns = (">version", "written", "by", "changes")
+    columns = (">version", "updated", "by", "changes")
     output.print_table(
         columns,
         [

@@ -49,7 +49,7 @@ def host() -> None:
 @disk_option
 @click.option(
     "--passphrase",
-    "sealed",
+    "encrypt",
     is_flag=True,
     help="Encrypt the seller's keys. The passphrase is then required to start the node.",
 )
@@ -64,7 +64,7 @@ def add_tenant(
     disk: int | None,
     *,
     associate: bool,
-    sealed: bool,
+    encrypt: bool,
     as_json: bool,
 ) -> None:
     """Create a node for SELLER and join it to the co-op.
@@ -77,7 +77,7 @@ def add_tenant(
 
     tenants, client = _load_tenants(state), _require_running_node(state)
     tenants.check_name_available(seller)
-    key_passphrase = get_new_passphrase() if sealed else None
+    key_passphrase = get_new_passphrase() if encrypt else None
     invitation = client.call("host.invite")["invitation"]
     data_dir = tenants.get_data_dir(seller)
     currency = config.load_config(state.data_dir.config).currency
@@ -310,7 +310,7 @@ def import_tenant(
 
 @host.command("remove")
 @click.argument("seller")
-@click.option("--for-good", is_flag=True, help="Remove a seller who has not moved. This destroys their keys.")
+@click.option("--force", "for_good", is_flag=True, help="Remove a seller who has not moved. This destroys their keys.")
 @json_option
 @with_examples("coopnode host remove mill")
 @pass_state
@@ -323,7 +323,7 @@ def remove_tenant(state: CliContext, seller: str, *, for_good: bool, as_json: bo
     if tenant.status is not TenantStatus.MOVED and not for_good:
         raise InvalidInputError(
             f"'{seller}' has not moved, so their keys exist only here. Export them with `coopnode host export "
-            f"{seller} FILE`, or use --for-good to delete them anyway."
+            f"{seller} FILE`, or use --force to delete them anyway."
         )
     if tenant.status is not TenantStatus.MOVED:
         tenants.set_status(seller, TenantStatus.STOPPED)

@@ -35,7 +35,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 @click.option("--currency", default="EUR", show_default=True, help="Default currency (ISO 4217).")
 @click.option(
     "--passphrase",
-    "sealed",
+    "encrypt",
     is_flag=True,
     help=f"Encrypt the keys. Prompts for a passphrase, or reads {PASSPHRASE_ENV_VAR}.",
 )
@@ -57,7 +57,7 @@ def init(
     archive: Path | None,
     code: str | None,
     *,
-    sealed: bool,
+    encrypt: bool,
     sheet: Path | None,
     as_json: bool,
     **settings: Any,
@@ -67,7 +67,7 @@ def init(
     With --from, import a node that a host has exported instead.
     """
     if archive is not None:
-        if sealed:
+        if encrypt:
             raise InvalidInputError(
                 "--passphrase cannot be combined with --from: the archive's keys keep their current encryption."
             )
@@ -79,7 +79,7 @@ def init(
         _import_archive(state.data_dir, archive, code, as_json=as_json)
         return
     name = settings["name"]
-    key_passphrase = get_new_passphrase() if sealed else None
+    key_passphrase = get_new_passphrase() if encrypt else None
     check_sheet_path(sheet)
     identity = create_node(state.data_dir, key_passphrase, **settings)
     if sheet is not None:
@@ -90,7 +90,7 @@ def init(
     output.print_line(f"Created the node of '{name}' in {identity['folder']}.")
     output.print_line(f"Member: {identity['member']}")
     print_recovery_key(identity["recovery"], sheet)
-    if not sealed:
+    if not encrypt:
         output.print_line("The keys are unencrypted. Run `coopnode key protect` to encrypt them with a passphrase.")
     output.print_line("Next: `coopnode coop create NAME`, or `coopnode coop join INVITATION`.")
 

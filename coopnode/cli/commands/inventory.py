@@ -98,7 +98,7 @@ def list_stock(state: CliContext, limit: int, offset: int, *, as_json: bool) -> 
     if products:
         output.print_table((" ", "sku", "title", ">price", ">stock"), [_format_row(product) for product in products])
     range_note = f", showing {offset + 1} to {offset + len(products)}" if 0 < len(products) < response["total"] else ""
-    output.print_line(f"{output.pluralize(response['total'], 'article')}{range_note}.")
+    output.print_line(f"{output.pluralize(response['total'], 'product')}{range_note}.")
     output.print_publishing_status(response)
 
 

@@ -80,4 +80,4 @@ def _print_mapping(table: TableSource, suggestions: Iterable[ColumnSuggestion], 
         )
         for column, suggestion in zip(table.columns, suggestions, strict=True)
     ]
-    output.print_table(("column", "is", "because", "says"), rows)
+    output.print_table(("column", "field", "reason", "example"), rows)

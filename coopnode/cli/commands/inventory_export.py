@@ -32,4 +32,4 @@ def export(state: CliContext, file: Path, form: str, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"{output.pluralize(response['articles'], 'article')} written to {file}.")
+    output.print_line(f"{output.pluralize(response['articles'], 'product')} written to {file}.")

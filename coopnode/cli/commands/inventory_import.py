@@ -167,19 +167,19 @@ def _print_report(
     for text in report.bad_rows:
         output.print_note(text)
     if report.bad > len(report.bad_rows):
-        output.print_note(f"... and {output.pluralize(report.bad - len(report.bad_rows), 'more bad row')}.")
+        output.print_note(f"... and {output.pluralize(report.bad - len(report.bad_rows), 'more invalid row')}.")
     if dry_run and not as_json:
         _print_dry_run(response)
     if stopped:
         raise NodeError(
-            f"{output.pluralize(report.bad, 'bad row')}: nothing was changed. Fix them, or import the other "
-            f"{output.pluralize(report.imported, 'article')} with --keep-going."
+            f"{output.pluralize(report.bad, 'invalid row')}: nothing was changed. Fix them, or import the other "
+            f"{output.pluralize(report.imported, 'product')} with --keep-going."
         )
     if not as_json:
         verb = "would be imported" if dry_run else "imported"
         extra = f", {output.pluralize(report.skipped, 'row')} skipped by rule" if report.skipped else ""
-        extra += f", {output.pluralize(report.bad, 'bad row')} skipped" if report.bad else ""
-        output.print_line(f"{output.pluralize(report.imported, 'article')} {verb}{extra}.")
+        extra += f", {output.pluralize(report.bad, 'invalid row')} skipped" if report.bad else ""
+        output.print_line(f"{output.pluralize(report.imported, 'product')} {verb}{extra}.")
         if response.get("unknown"):
             output.print_note(
                 f"{output.pluralize(response['unknown'], 'quantity', 'quantities')} skipped: unknown SKU."

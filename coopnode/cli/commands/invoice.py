@@ -68,17 +68,17 @@ def invoice_settings() -> None:
 @click.option("--days", type=click.IntRange(0, 365), help="Payment terms in days; 0 means due immediately.")
 @click.option("--note", help="Note printed on every invoice.")
 @click.option("--prefix", help="Invoice number prefix, such as C-.")
-@click.option("--automatic/--by-hand", default=None, help="Issue invoices automatically on shipment.")
+@click.option("--automatic/--manual", default=None, help="Issue invoices automatically on shipment.")
 @json_option
 @with_examples("coopnode invoice settings set --days 30 --automatic", "coopnode invoice settings set --bic ''")
 @pass_state
-def set_invoice_settings(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
+def set_invoice_settings(state: CliContext, /, *, as_json: bool, **options: Any) -> None:
     """Update the settings for future invoices.
 
     Omitted options stay unchanged; '' clears a value.
     """
     _print_settings(
-        state.call("papers.set", said={name: value for name, value in said.items() if value is not None}), as_json
+        state.call("papers.set", said={name: value for name, value in options.items() if value is not None}), as_json
     )
 
 

@@ -29,7 +29,7 @@ p { margin: .2em 0; } ul { margin: .3em 0; padding-left: 1.2em; } li { margin: .
 
 @click.group(invoke_without_command=True)
 @click.option("--since", metavar="WHEN", help="Start at this block, date or age: 400, 2027-03-01, 30d.")
-@click.option("--page", type=click.IntRange(0), help="Show one block, with the names of all voters.")
+@click.option("--block", "page", type=click.IntRange(0), help="Show one block, with the names of all voters.")
 @click.option(
     "--limit",
     default=20,
@@ -61,7 +61,7 @@ def minutes(
     if html is not None:
         html.write_text(_render_html(response), "utf-8")
         output.print_note(
-            f"Wrote {output.pluralize(len(response['pages']), 'page')} to {html}. Open it in a browser to print it."
+            f"Wrote {output.pluralize(len(response['pages']), 'block')} to {html}. Open it in a browser to print it."
         )
         return
     output.print_line(f"Minutes of {response['coop']}")
@@ -79,7 +79,7 @@ def minutes(
     remaining = response["total"] - len(response["pages"])
     if remaining > 0 and page is None:
         output.print_note(
-            f"{output.pluralize(remaining, 'earlier page')} not shown. Use --limit {min(response['total'], 1000)}."
+            f"{output.pluralize(remaining, 'earlier block')} not shown. Use --limit {min(response['total'], 1000)}."
         )
 
 

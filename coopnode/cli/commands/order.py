@@ -65,7 +65,7 @@ def list_orders(
         )
         for entry in response["orders"]
     ]
-    output.print_table(("order", "stands", "you", "seller" if bought else "buyer", ">total", "changed"), rows)
+    output.print_table(("order", "status", "you", "seller" if bought else "buyer", ">total", "changed"), rows)
     if response["total"] > len(rows):
         output.print_note(f"{response['total'] - len(rows):,} more. Raise --limit to see them.")
 
@@ -98,7 +98,7 @@ def show_pick_list(state: CliContext, *, as_json: bool) -> None:
         for entry in response["articles"]:
             breakdown = ", ".join(f"{demand['packs']} for {demand['number']}" for demand in entry["orders"])
             rows.append((entry["packs"], entry["sku"], entry["title"], breakdown))
-        output.print_table((">packs", "sku", "article", "orders"), rows)
+        output.print_table((">quantity", "sku", "product", "orders"), rows)
     else:
         output.print_line("Nothing to pick.")
 
@@ -178,9 +178,9 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 @order.command("buy")
 @click.argument("member")
 @click.argument("items", nargs=-1, required=True)
-@click.option("--most", help="Order immediately if the total, including shipping, is at most this amount.")
-@click.option("--currency", help="Currency of --most. Default: the configured currency.")
-@click.option("--way", default="", help="Shipping method. Default: the cheapest.")
+@click.option("--max-total", "most", help="Order immediately if the total, including shipping, is at most this amount.")
+@click.option("--currency", help="Currency of --max-total. Default: the configured currency.")
+@click.option("--shipping", "way", default="", help="Shipping method. Default: the cheapest.")
 @click.option("--name", help="Recipient's name, visible only to the seller.")
 @click.option("--address", help="Street and number.")
 @click.option("--postcode", help="Postcode.")
@@ -190,8 +190,8 @@ def show_outbox(state: CliContext, *, as_json: bool) -> None:
 @click.option("--phone", help="Contact phone number.")
 @json_option
 @with_examples(
-    "coopnode order buy 'Harbour Mill' flour-1kg=6 salt --most 25",
-    "coopnode order buy 4fe1a2 flour-1kg=6 --way parcel --address 'Lake Street 1' --postcode 6003 --city Lucerne",
+    "coopnode order buy 'Harbour Mill' flour-1kg=6 salt --max-total 25",
+    "coopnode order buy 4fe1a2 flour-1kg=6 --shipping parcel --address 'Lake Street 1' --postcode 6003 --city Lucerne",
 )
 @pass_state
 def buy_items(
@@ -208,7 +208,7 @@ def buy_items(
 ) -> None:
     """Buy ITEMS (SKU or SKU=QUANTITY) from MEMBER.
 
-    MEMBER is a name or ID prefix. Without --most you get a quote first, which you then `confirm`.
+    MEMBER is a name or ID prefix. Without --max-total you get a quote first, which you then `confirm`.
     """
     from coopnode.common import config
 
@@ -240,10 +240,10 @@ def buy_items(
 
 @order.command("confirm")
 @click.argument("name", metavar="ORDER")
-@click.option("--way", default="", help="Shipping method. Default: the first one offered.")
+@click.option("--shipping", "way", default="", help="Shipping method. Default: the first one offered.")
 @click.option("--reference", help="Your own order reference.")
 @json_option
-@with_examples("coopnode order confirm 7c1f --way parcel")
+@with_examples("coopnode order confirm 7c1f --shipping parcel")
 @pass_state
 def confirm_quote(state: CliContext, name: str, *, way: str, reference: str | None, as_json: bool) -> None:
     """Accept a seller's quote and place the order."""

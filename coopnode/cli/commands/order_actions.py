@@ -33,7 +33,7 @@ def _order_argument(function: F) -> F:
 
 def _lines_option(function: F) -> F:
     text = "Limit to this product. Repeatable. Default: all applicable lines."
-    return click.option("--line", "lines", multiple=True, metavar="SKU[=PACKS]", help=text)(function)
+    return click.option("--line", "lines", multiple=True, metavar="SKU[=QUANTITY]", help=text)(function)
 
 
 def _text_option(function: F) -> F:
@@ -41,7 +41,7 @@ def _text_option(function: F) -> F:
 
 
 def _payment_options(function: F) -> F:
-    function = click.option("--how", help="Payment method, such as cash or bank transfer.")(function)
+    function = click.option("--method", "how", help="Payment method, such as cash or bank transfer.")(function)
     return click.option(
         "--amount", help="Amount. Default: the outstanding balance. Use a negative amount to correct a mistake."
     )(function)
@@ -66,9 +66,9 @@ def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: 
 
 @order.command("reject")
 @_order_argument
-@click.option("--why", required=True, help="Reason shown to the buyer.")
+@click.option("--reason", "why", required=True, help="Reason shown to the buyer.")
 @json_option
-@with_examples("coopnode order reject 7c1f --why 'We are closed this week.'")
+@with_examples("coopnode order reject 7c1f --reason 'We are closed this week.'")
 @pass_state
 def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> None:
     """Reject an order."""
@@ -79,18 +79,28 @@ def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> No
 @_order_argument
 @_lines_option
 @click.option("--carrier", help="Name of the carrier.")
-@click.option("--track", help="Tracking number or link.")
-@click.option("--parcel", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one.")
+@click.option("--tracking", "track", help="Tracking number or link.")
+@click.option(
+    "--shipment", "parcel", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one."
+)
 @_text_option
 @json_option
 @with_examples(
-    "coopnode order ship 2027-00012 --carrier DHL --track 0034043", "coopnode order ship 2027-00012 --line salt"
+    "coopnode order ship 2027-00012 --carrier DHL --tracking 0034043", "coopnode order ship 2027-00012 --line salt"
 )
 @pass_state
-def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **said: Any) -> None:
+def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
     """Mark all or part of an order as shipped."""
     _submit_event(
-        state, name, "parcel", SELLER, as_json=as_json, lines=lines, quantity_key="open", shipment_state="sent", **said
+        state,
+        name,
+        "parcel",
+        SELLER,
+        as_json=as_json,
+        lines=lines,
+        quantity_key="open",
+        shipment_state="sent",
+        **options,
     )
 
 
@@ -102,10 +112,18 @@ def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_js
 @json_option
 @with_examples("coopnode order ready 2027-00012 --where 'At the back door'")
 @pass_state
-def mark_ready(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **said: Any) -> None:
+def mark_ready(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
     """Mark items as ready for pickup."""
     _submit_event(
-        state, name, "parcel", SELLER, as_json=as_json, lines=lines, quantity_key="open", shipment_state="ready", **said
+        state,
+        name,
+        "parcel",
+        SELLER,
+        as_json=as_json,
+        lines=lines,
+        quantity_key="open",
+        shipment_state="ready",
+        **options,
     )
 
 
@@ -136,7 +154,7 @@ def confirm_payment(state: CliContext, name: str, *, amount: str | None, how: st
 @_order_argument
 @_payment_options
 @json_option
-@with_examples("coopnode order refund 2027-00012 --amount 2.50 --how cash")
+@with_examples("coopnode order refund 2027-00012 --amount 2.50 --method cash")
 @pass_state
 def record_refund(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
     """Record a refund. This does not transfer any money."""
@@ -203,22 +221,22 @@ def issue_credit_note(
 @order.command("receive")
 @_order_argument
 @_lines_option
-@click.option("--parcel", type=click.IntRange(1), help="Limit to this shipment.")
+@click.option("--shipment", "parcel", type=click.IntRange(1), help="Limit to this shipment.")
 @_text_option
 @json_option
 @with_examples("coopnode order receive 2027-00012")
 @pass_state
-def mark_received(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **said: Any) -> None:
+def mark_received(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
     """Mark items as received."""
-    _submit_event(state, name, "receive", BUYER, as_json=as_json, lines=lines, quantity_key="underway", **said)
+    _submit_event(state, name, "receive", BUYER, as_json=as_json, lines=lines, quantity_key="underway", **options)
 
 
 @order.command("return")
 @_order_argument
 @_lines_option
-@click.option("--why", required=True, help="Reason shown to the seller.")
+@click.option("--reason", "why", required=True, help="Reason shown to the seller.")
 @json_option
-@with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --why 'The bag is open.'")
+@with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --reason 'The bag is open.'")
 @pass_state
 def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], why: str, as_json: bool) -> None:
     """Request a return."""
@@ -239,7 +257,7 @@ def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], why:
 @_order_argument
 @_payment_options
 @json_option
-@with_examples("coopnode order report-payment 2027-00012 --how 'bank transfer'")
+@with_examples("coopnode order report-payment 2027-00012 --method 'bank transfer'")
 @pass_state
 def report_payment(state: CliContext, name: str, *, amount: str | None, how: str | None, as_json: bool) -> None:
     """Report a payment. This does not transfer any money."""
@@ -274,9 +292,9 @@ def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bo
 @order.command("cancel")
 @_order_argument
 @_lines_option
-@click.option("--why", help="Reason shown to the other party.")
+@click.option("--reason", "why", help="Reason shown to the other party.")
 @json_option
-@with_examples("coopnode order cancel 2027-00012 --line salt --why 'It is sold out.'")
+@with_examples("coopnode order cancel 2027-00012 --line salt --reason 'It is sold out.'")
 @pass_state
 def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], why: str | None, as_json: bool) -> None:
     """Cancel items that have not shipped."""
@@ -414,7 +432,7 @@ def print_order(details: dict[str, Any]) -> None:
             f"Reverse charge to the business with VAT ID {details['vat_id']}. Verify that the ID belongs to the buyer."
         )
     if details["lines"]:
-        columns = (">packs", "sku", "article", ">each", ">together", ">sent", ">here", ">back")
+        columns = (">quantity", "sku", "product", ">unit price", ">total", ">shipped", ">received", ">returned")
         output.print_table(columns, map(_format_line, details["lines"]))
     if details["delivery"]:
         fee = details["delivery"]["fee_minor"]
@@ -451,7 +469,9 @@ def _print_quote(details: dict[str, Any]) -> None:
         output.print_line(f"Reserved until {output.format_time(details['quote']['held_ms'])[:16]}.")
     if details["side"] == BUYER:
         first = details["quote"]["delivery"][0]["name"]
-        output.print_line(f"To accept: `coopnode order confirm {details['thread'][:SHORT_ID_LENGTH]} --way '{first}'`")
+        output.print_line(
+            f"To accept: `coopnode order confirm {details['thread'][:SHORT_ID_LENGTH]} --shipping '{first}'`"
+        )
 
 
 def _format_line(line: dict[str, Any]) -> tuple[object, ...]:

@@ -28,11 +28,11 @@ def pickup_route() -> None:
 @click.option("--per-km", default="0", help="Fee per started kilometer, from you via the sellers to the buyer.")
 @click.option("--currency", help="Currency of these fees. Default: the configured currency.")
 @click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
-@click.option("--most-kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
+@click.option("--max-kg", "most_kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
 @click.option("--tax", type=click.FloatRange(0, 100), help="Tax rate included in the fees, in percent.")
 @json_option
 @with_examples(
-    "coopnode pickup-route set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50 --within 8 --most-kg 80 --tax 19"
+    "coopnode pickup-route set 'cargo bike' --fee 2 --per-stop 1 --per-km 0.50 --within 8 --max-kg 80 --tax 19"
 )
 @pass_state
 def set_pickup_route(
@@ -85,7 +85,7 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
         return
     if response["tours"]:
         output.print_table(
-            ("name", ">a tour", ">a stop", ">a km", "range", "load"), map(_format_row, response["tours"])
+            ("name", ">per route", ">per stop", ">per km", "range", "load"), map(_format_row, response["tours"])
         )
     else:
         output.print_line("No pickup routes yet. Add one with `coopnode pickup-route set`.")

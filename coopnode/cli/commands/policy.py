@@ -43,7 +43,7 @@ def _print_policy(response: dict[str, Any], *, everything: bool) -> None:
         if everything or entry["page"] is not None or not entry["name"].startswith(QUOTA_PREFIX)
     ]
     output.print_table(
-        ("name", "value", "range per decision", "since", "page", "decision class"),
+        ("name", "value", "range per decision", "since", "block", "decision class"),
         [
             (
                 entry["name"],
@@ -61,7 +61,9 @@ def _print_policy(response: dict[str, Any], *, everything: bool) -> None:
             f"{len(values) - len(visible)} quotas with default values are hidden. See `coopnode policy --all`."
         )
     output.print_line()
-    output.print_table(("decision class", "how"), [(entry["decision"], entry["text"]) for entry in response["charter"]])
+    output.print_table(
+        ("decision class", "rule"), [(entry["decision"], entry["text"]) for entry in response["charter"]]
+    )
 
 
 def _print_parameter(parameter: dict[str, Any], *, history: bool) -> None:
@@ -88,7 +90,7 @@ def _print_parameter(parameter: dict[str, Any], *, history: bool) -> None:
             (output.format_time(entry["since_ms"]), str(entry["page"]), entry["text"], (entry["proposal"] or "")[:8])
             for entry in parameter["history"]
         ]
-        output.print_table(("since", ">page", "value", "by vote"), rows)
+        output.print_table(("since", ">block", "value", "by vote"), rows)
 
 
 def _format_range(parameter: dict[str, Any]) -> str:

@@ -9,7 +9,7 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 
 
 @click.group()
-@with_examples("coopnode reorder set RYE-1KG 5 --lot 24", "coopnode reorder list --only-list")
+@with_examples("coopnode reorder set RYE-1KG 5 --quantity 24", "coopnode reorder list --only-list")
 def reorder() -> None:
     """Track low stock as a private shopping list."""
 
@@ -17,10 +17,10 @@ def reorder() -> None:
 @reorder.command("set")
 @click.argument("sku")
 @click.argument("point")
-@click.option("--lot", default=1, show_default=True, type=click.IntRange(1), help="Quantity to reorder.")
+@click.option("--quantity", "lot", default=1, show_default=True, type=click.IntRange(1), help="Quantity to reorder.")
 @click.option("--buy", "line", default="", help="Shopping list line to use instead: '25 kg rye flour'.")
 @json_option
-@with_examples("coopnode reorder set RYE-1KG 5 --lot 24", "coopnode reorder set RYE-1KG 5 --buy '25 kg rye flour'")
+@with_examples("coopnode reorder set RYE-1KG 5 --quantity 24", "coopnode reorder set RYE-1KG 5 --buy '25 kg rye flour'")
 @pass_state
 def set_rule(state: CliContext, sku: str, point: str, *, lot: int, line: str, as_json: bool) -> None:
     """Reorder a product when its stock drops to POINT."""
@@ -79,4 +79,4 @@ def list_rules(state: CliContext, *, only_list: bool, as_json: bool) -> None:
         ]
         output.print_table((" ", "sku", "title", ">left", ">reorder at", "reorder"), rows)
     low = sum(entry["is_low"] for entry in products)
-    output.print_line(f"{low} of {output.pluralize(len(products), 'article')} to reorder.")
+    output.print_line(f"{low} of {output.pluralize(len(products), 'product')} to reorder.")

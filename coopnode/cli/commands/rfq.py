@@ -19,7 +19,7 @@ def rfq() -> None:
 
 
 @rfq.command("add")
-@click.argument("what")
+@click.argument("what", metavar="REQUEST")
 @click.option("--text", default="", help="Description.")
 @click.option(
     "--days", default=30, show_default=True, type=click.IntRange(1, 366), help="Days until the request expires."
@@ -37,14 +37,14 @@ def rfq() -> None:
     "coopnode rfq add 'setting up a node' --kind offer",
 )
 @pass_state
-def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: bool, **said: Any) -> None:
+def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: bool, **fields: Any) -> None:
     """Post a public request, written like a shopping list line."""
-    response = state.call("wanted.add", what=what, kind=kind or "", **said)
+    response = state.call("wanted.add", what=what, kind=kind or "", **fields)
     output.print_published(response, f"Posted request: {response['title']}", as_json=as_json)
 
 
 @rfq.command("remove")
-@click.argument("what")
+@click.argument("what", metavar="REQUEST")
 @json_option
 @with_examples("coopnode rfq remove rye")
 @pass_state
@@ -79,8 +79,8 @@ def list_requests(state: CliContext, *, as_json: bool) -> None:
         if rows:
             if heading:
                 output.print_line(heading)
-            output.print_table(("what", ">quantity", "where", ">budget", "who", "since"), rows)
-    output.print_line(f"{output.pluralize(len(response['wanted']), 'thing')} wanted.")
+            output.print_table(("request", ">quantity", "where", ">budget", "member", "posted"), rows)
+    output.print_line(f"{output.pluralize(len(response['wanted']), 'request')}.")
 
 
 def _format_author(entry: dict[str, Any]) -> tuple[str, str]:
@@ -89,7 +89,7 @@ def _format_author(entry: dict[str, Any]) -> tuple[str, str]:
 
 @rfq.command("respond")
 @click.argument("member")
-@click.argument("what")
+@click.argument("what", metavar="REQUEST")
 @click.option("--text", required=True, help="Your message.")
 @click.option(
     "--kind",
@@ -106,10 +106,10 @@ def _format_author(entry: dict[str, Any]) -> tuple[str, str]:
 )
 @pass_state
 def respond_to_request(
-    state: CliContext, /, member: str, what: str, goods: tuple[str, ...], *, as_json: bool, **said: Any
+    state: CliContext, /, member: str, what: str, goods: tuple[str, ...], *, as_json: bool, **fields: Any
 ) -> None:
     """Respond privately to a request from MEMBER."""
-    response = state.call("wanted.answer", member=member, wish=what, goods=list(goods), **said)
+    response = state.call("wanted.answer", member=member, wish=what, goods=list(goods), **fields)
     if as_json:
         output.print_json(response)
     else:
@@ -139,17 +139,17 @@ def list_responses(state: CliContext, *, as_json: bool) -> None:
                 output.print_line(f"    Products: {', '.join(entry['goods'])}")
             if entry["room"]:
                 output.print_line(f"    Continued in: coopnode room show {entry['room'][:SHORT_ID_LENGTH]}")
-    output.print_line(f"{output.pluralize(len(response['answers']), 'answer')} to your requests.")
+    output.print_line(f"{output.pluralize(len(response['answers']), 'response')} to your requests.")
 
 
 @rfq.command("meet")
-@click.argument("answers", nargs=-1, required=True)
+@click.argument("answers", metavar="RESPONSES...", nargs=-1, required=True)
 @click.option("--title", default="", help="Title of the room. Default: that of your request.")
 @json_option
 @with_examples("coopnode rfq meet solar", "coopnode rfq meet 7c1f9a02 heat --title 'Less energy'")
 @pass_state
 def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title: str, *, as_json: bool) -> None:
-    """Open a goal room with the authors of ANSWERS.
+    """Open a goal room with the authors of RESPONSES.
 
     Identify each response by its ID or its author.
     """
@@ -162,9 +162,11 @@ def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title
 @click.option("--goal", default="", help="The goal.")
 @click.option("--measure", "measures", multiple=True, help="Success metric: 'Energy [kWh]: 5200 -> 2600'.")
 @click.option("--budget", default="", help="Budget, such as '1200 EUR'.")
-@click.option("--apart", is_flag=True, help="Open one room per member, so they cannot see each other's offers.")
+@click.option(
+    "--separate", "apart", is_flag=True, help="Open one room per member, so they cannot see each other's offers."
+)
 @json_option
-@with_examples("coopnode rfq ask 'Less energy' solar heat --goal 'Halve the bill' --apart")
+@with_examples("coopnode rfq ask 'Less energy' solar heat --goal 'Halve the bill' --separate")
 @pass_state
 def send_private_request(
     state: CliContext,

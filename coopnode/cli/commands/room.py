@@ -53,7 +53,7 @@ def list_rooms(state: CliContext, *, as_json: bool) -> None:
         for entry in rooms
     ]
     if rows:
-        output.print_table(("room", "title", "your role", ">people", "state", "pending", "next due", "news"), rows)
+        output.print_table(("room", "title", "your role", ">people", "state", "pending", "next due", "unread"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'room')}.")
 
 
@@ -93,14 +93,15 @@ def open_room(
 @room.command("show")
 @click.argument("room")
 @click.option(
-    "--talk",
+    "--messages",
+    "talk",
     default=DEFAULT_MAX_MESSAGES,
     show_default=True,
     type=click.IntRange(0),
     help="Number of messages to show.",
 )
 @json_option
-@with_examples("coopnode room show energy", "coopnode room show energy --talk 100")
+@with_examples("coopnode room show energy", "coopnode room show energy --messages 100")
 @pass_state
 def show_room(state: CliContext, room: str, talk: int, *, as_json: bool) -> None:
     """Show ROOM with its goal, plan, messages and participants."""
@@ -120,9 +121,9 @@ def show_room(state: CliContext, room: str, talk: int, *, as_json: bool) -> None
 @json_option
 @with_examples("coopnode room comment energy 'The meter is behind the oven.'")
 @pass_state
-def post_message(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def post_message(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Post TEXT to everyone in ROOM."""
-    run_room_action(state, room, "say", said, as_json, lambda response: f"Posted in {response['title']}.")
+    run_room_action(state, room, "say", fields, as_json, lambda response: f"Posted in {response['title']}.")
 
 
 # Participants
@@ -140,16 +141,16 @@ def post_message(state: CliContext, /, room: str, *, as_json: bool, **said: Any)
     help="Sellers co-sign the goal and measures; experts and partners do not.",
 )
 @click.option("--email", default="", help="With --guest: email address for notifications.")
-@click.option("--without-talk", is_flag=True, help="Hide earlier messages from the new participant.")
+@click.option("--without-history", "without_talk", is_flag=True, help="Hide earlier messages from the new participant.")
 @json_option
 @with_examples(
     "coopnode room invite energy 'Heat Works' --role expert",
     "coopnode room invite energy --guest 'Rosa Lind' --role partner",
 )
 @pass_state
-def invite_participant(state: CliContext, /, *, as_json: bool, **said: Any) -> None:
+def invite_participant(state: CliContext, /, *, as_json: bool, **fields: Any) -> None:
     """Invite MEMBER or a guest to ROOM (buyer only)."""
-    response = state.call_and_broadcast("room.invite", **said)
+    response = state.call_and_broadcast("room.invite", **fields)
     if as_json:
         output.print_json(response)
         return
@@ -183,7 +184,7 @@ def list_guests(state: CliContext, *, as_json: bool) -> None:
         for entry in rows
     ]
     if table_rows:
-        output.print_table(("guest", "is", "room", "title", "state", "begun", "e-mail"), table_rows)
+        output.print_table(("guest", "role", "room", "title", "state", "started", "email"), table_rows)
     output.print_line(f"{output.pluralize(len(rows), 'guest')}.")
 
 
@@ -207,28 +208,30 @@ def replace_guest_link(state: CliContext, room: str, guest: str, *, as_json: boo
 
 @room.command("remove")
 @click.argument("room")
-@click.argument("who")
-@click.option("--why", default="", help="Reason shown to everyone in the room.")
+@click.argument("who", metavar="PARTICIPANT")
+@click.option("--reason", "why", default="", help="Reason shown to everyone in the room.")
 @json_option
-@with_examples("coopnode room remove energy 'Heat Works' --why 'They have no time this year.'")
+@with_examples("coopnode room remove energy 'Heat Works' --reason 'They have no time this year.'")
 @pass_state
-def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
-    """Remove WHO from ROOM (buyer only).
+def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
+    """Remove PARTICIPANT from ROOM (buyer only).
 
     They keep what they have already received.
     """
-    run_room_action(state, room, "remove", said, as_json, lambda response: RoomPrinter(response).format_participants())
+    run_room_action(
+        state, room, "remove", fields, as_json, lambda response: RoomPrinter(response).format_participants()
+    )
 
 
 @room.command("leave")
 @click.argument("room")
-@click.option("--why", default="", help="Reason shown to everyone in the room.")
+@click.option("--reason", "why", default="", help="Reason shown to everyone in the room.")
 @json_option
-@with_examples("coopnode room leave energy --why 'We have no time this year.'")
+@with_examples("coopnode room leave energy --reason 'We have no time this year.'")
 @pass_state
-def leave_room(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def leave_room(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Leave ROOM. The buyer must close it instead."""
-    run_room_action(state, room, "leave", said, as_json, lambda response: f"You have left {response['title']}.")
+    run_room_action(state, room, "leave", fields, as_json, lambda response: f"You have left {response['title']}.")
 
 
 @room.command("forget")

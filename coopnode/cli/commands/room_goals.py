@@ -75,19 +75,19 @@ def goal_options(function: F) -> F:
 @click.argument("room")
 @click.argument("goal", required=False)
 @goal_options
-@click.option("--why", help="Reason for the change.")
+@click.option("--reason", "why", help="Reason for the change.")
 @json_option
 @with_examples(
     "coopnode room propose energy 'Halve our energy bill' --measure 'Energy [kWh]: 5200 -> 2600 by 2027-12-31'",
-    "coopnode room propose energy --budget '15000 EUR' --why 'The roof must be repaired first.'",
+    "coopnode room propose energy --budget '15000 EUR' --reason 'The roof must be repaired first.'",
 )
 @pass_state
-def propose_goal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def propose_goal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Propose a GOAL and its measures for ROOM.
 
     Omitted values stay unchanged. The proposal takes effect once everyone has signed.
     """
-    run_room_action(state, room, "propose", said, as_json, _format_signature_status)
+    run_room_action(state, room, "propose", fields, as_json, _format_signature_status)
 
 
 @click.command("agree")
@@ -96,25 +96,25 @@ def propose_goal(state: CliContext, /, room: str, *, as_json: bool, **said: Any)
 @json_option
 @with_examples("coopnode room agree energy")
 @pass_state
-def sign_proposal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def sign_proposal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Sign the proposed goal and measures of ROOM."""
-    run_room_action(state, room, "agree", said, as_json, _format_signature_status)
+    run_room_action(state, room, "agree", fields, as_json, _format_signature_status)
 
 
 @click.command("decline")
 @click.argument("room")
-@click.argument("why")
+@click.argument("why", metavar="REASON")
 @click.option("--proposal", metavar="KEY", help="Proposal to decline. Default: the latest one awaiting your response.")
 @json_option
 @with_examples("coopnode room decline energy 'Not before the roof is repaired.'")
 @pass_state
-def decline_proposal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
-    """Decline the proposal in ROOM, with the reason WHY."""
+def decline_proposal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
+    """Decline the proposal in ROOM, with a REASON."""
     run_room_action(
         state,
         room,
         "decline",
-        said,
+        fields,
         as_json,
         lambda _: "Proposal declined. The other participants can see your reason.",
     )
@@ -147,13 +147,13 @@ def _format_signature_status(response: Json) -> str:
     "coopnode room scenario energy --key panels --row 'panels = 24'",
 )
 @pass_state
-def save_scenario(state: CliContext, /, room: str, table: Path | None, *, as_json: bool, **said: Any) -> None:
+def save_scenario(state: CliContext, /, room: str, table: Path | None, *, as_json: bool, **fields: Any) -> None:
     """Add or edit the scenario NAME in ROOM.
 
     Three numbers in a row are the low, likely and high estimates.
     """
-    said["table"] = None if table is None else _read_table(table)
-    response = state.call_and_broadcast("room.do", room=room, act="scenario", said=drop_unset_options(said))
+    fields["table"] = None if table is None else _read_table(table)
+    response = state.call_and_broadcast("room.do", room=room, act="scenario", said=drop_unset_options(fields))
     if as_json:
         output.print_json(response)
         return
@@ -175,13 +175,13 @@ def _read_table(file: Path) -> str:
 @click.command("choose")
 @click.argument("room")
 @click.argument("key", metavar="SCENARIO")
-@click.option("--why", help="Reason for the choice.")
+@click.option("--reason", "why", help="Reason for the choice.")
 @json_option
-@with_examples("coopnode room choose energy panels --why 'It pays back soonest.'")
+@with_examples("coopnode room choose energy panels --reason 'It pays back soonest.'")
 @pass_state
-def choose_scenario(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def choose_scenario(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Choose a SCENARIO of ROOM by key or name (buyer only)."""
-    run_room_action(state, room, "choose", said, as_json, lambda response: f"Chosen. {_format_item(response)}")
+    run_room_action(state, room, "choose", fields, as_json, lambda response: f"Chosen. {_format_item(response)}")
 
 
 # Tasks and promises
@@ -205,10 +205,10 @@ def choose_scenario(state: CliContext, /, room: str, *, as_json: bool, **said: A
     "coopnode room task energy --key mount --state done --evidence 'Report 1174'",
 )
 @pass_state
-def save_task(state: CliContext, /, room: str, needs: tuple[str, ...], *, as_json: bool, **said: Any) -> None:
+def save_task(state: CliContext, /, room: str, needs: tuple[str, ...], *, as_json: bool, **fields: Any) -> None:
     """Add the task TITLE to ROOM, or edit one with --key."""
-    said["needs"] = "\n".join(needs) if needs else None
-    run_room_action(state, room, "task", said, as_json, _format_item)
+    fields["needs"] = "\n".join(needs) if needs else None
+    run_room_action(state, room, "task", fields, as_json, _format_item)
 
 
 @click.command("promise")
@@ -220,27 +220,27 @@ def save_task(state: CliContext, /, room: str, needs: tuple[str, ...], *, as_jso
 @json_option
 @with_examples("coopnode room promise energy 'Ready before Easter' --who 'Heat Works' --due 2027-03-20")
 @pass_state
-def save_promise(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def save_promise(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Record the promise TEXT in ROOM."""
-    run_room_action(state, room, "promise", said, as_json, _format_item)
+    run_room_action(state, room, "promise", fields, as_json, _format_item)
 
 
 @click.command("take")
 @click.argument("room")
 @click.argument("key", metavar="PROMISE")
-@click.option("--no", "is_no", is_flag=True, help="Decline the promise. Requires --why.")
-@click.option("--why", help="Reason shown to the other participants.")
+@click.option("--no", "is_no", is_flag=True, help="Decline the promise. Requires --reason.")
+@click.option("--reason", "why", help="Reason shown to the other participants.")
 @json_option
-@with_examples("coopnode room take energy ready", "coopnode room take energy ready --no --why 'Only after Easter.'")
+@with_examples("coopnode room take energy ready", "coopnode room take energy ready --no --reason 'Only after Easter.'")
 @pass_state
-def respond_to_promise(state: CliContext, /, room: str, *, is_no: bool, as_json: bool, **said: Any) -> None:
+def respond_to_promise(state: CliContext, /, room: str, *, is_no: bool, as_json: bool, **fields: Any) -> None:
     """Accept or decline a PROMISE assigned to you in ROOM.
 
     PROMISE is a key or text prefix.
     """
-    said["taken"] = "no" if is_no else "yes"
+    fields["taken"] = "no" if is_no else "yes"
     verdict = "Promise declined" if is_no else "Promise accepted"
-    run_room_action(state, room, "take", said, as_json, lambda response: f"{verdict}. {_format_item(response)}")
+    run_room_action(state, room, "take", fields, as_json, lambda response: f"{verdict}. {_format_item(response)}")
 
 
 @click.command("offer")
@@ -252,9 +252,9 @@ def respond_to_promise(state: CliContext, /, room: str, *, is_no: bool, as_json:
 @json_option
 @with_examples("coopnode room offer energy '25 panels, mounted' --price '8000 EUR' --until 2027-01-31")
 @pass_state
-def make_offer(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def make_offer(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Make the non-binding offer TEXT in ROOM."""
-    run_room_action(state, room, "offer", said, as_json, _format_item)
+    run_room_action(state, room, "offer", fields, as_json, _format_item)
 
 
 # After the purchase
@@ -269,9 +269,9 @@ def make_offer(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -
 @json_option
 @with_examples("coopnode room reading energy 4100 --on 2027-02-28")
 @pass_state
-def record_reading(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def record_reading(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Record the current VALUE of a measure in ROOM."""
-    run_room_action(state, room, "reading", said, as_json, _format_reading)
+    run_room_action(state, room, "reading", fields, as_json, _format_reading)
 
 
 def _format_reading(response: Json) -> str:
@@ -299,9 +299,9 @@ def _format_reading(response: Json) -> str:
     "coopnode room issue energy --key one --answer 'A loose plug.'",
 )
 @pass_state
-def save_issue(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def save_issue(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Report the issue TEXT in ROOM, or solve one with --key."""
-    run_room_action(state, room, "issue", said, as_json, _format_item)
+    run_room_action(state, room, "issue", fields, as_json, _format_item)
 
 
 @click.command("renewal")
@@ -315,12 +315,12 @@ def save_issue(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -
 @json_option
 @with_examples("coopnode room renewal energy 'Care of the panels' --ends 2028-03-31 --who 'Solar Hill'")
 @pass_state
-def save_renewal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def save_renewal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Track an expiring contract, license or warranty in ROOM.
 
     Renewals remain active after the room is closed.
     """
-    run_room_action(state, room, "renewal", said, as_json, _format_item)
+    run_room_action(state, room, "renewal", fields, as_json, _format_item)
 
 
 @click.command("renew")
@@ -328,16 +328,16 @@ def save_renewal(state: CliContext, /, room: str, *, as_json: bool, **said: Any)
 @click.argument("key", metavar="RENEWAL")
 @click.argument("answer", type=click.Choice(("renew", "next", "end")))
 @click.option("--until", metavar="DAY", help="New expiry date, with renew.")
-@click.option("--why", help="Reason shown to the other participants.")
+@click.option("--reason", "why", help="Reason shown to the other participants.")
 @json_option
 @with_examples("coopnode room renew energy care renew --until 2029-03-31", "coopnode room renew energy care end")
 @pass_state
-def decide_renewal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def decide_renewal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Decide on a RENEWAL in ROOM (buyer only).
 
     Renew it, make it the next goal, or let it end.
     """
-    run_room_action(state, room, "renew", said, as_json, _format_item)
+    run_room_action(state, room, "renew", fields, as_json, _format_item)
 
 
 @click.command("hours")
@@ -349,9 +349,9 @@ def decide_renewal(state: CliContext, /, room: str, *, as_json: bool, **said: An
 @json_option
 @with_examples("coopnode room hours energy 1.5 --text 'Read the meter with them'")
 @pass_state
-def log_hours(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def log_hours(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Log HOURS of help in ROOM."""
-    run_room_action(state, room, "hours", said, as_json, _format_item)
+    run_room_action(state, room, "hours", fields, as_json, _format_item)
 
 
 @click.command("drop")
@@ -360,9 +360,9 @@ def log_hours(state: CliContext, /, room: str, *, as_json: bool, **said: Any) ->
 @json_option
 @with_examples("coopnode room drop energy 3fa2")
 @pass_state
-def remove_item(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def remove_item(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Remove the item KEY from ROOM. It stays in the history."""
-    run_room_action(state, room, "drop", said, as_json, _format_item)
+    run_room_action(state, room, "drop", fields, as_json, _format_item)
 
 
 # Closing a room
@@ -371,16 +371,16 @@ def remove_item(state: CliContext, /, room: str, *, as_json: bool, **said: Any) 
 @click.command("close")
 @click.argument("room")
 @click.argument("result", type=click.Choice(("reached", "partly", "not-reached")))
-@click.argument("why")
+@click.argument("why", metavar="REASON")
 @json_option
 @with_examples("coopnode room close energy reached 'The bill is 48 % of what it was.'")
 @pass_state
-def close_room(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
-    """Close ROOM with a result and the reason WHY (buyer only).
+def close_room(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
+    """Close ROOM with a result and a REASON (buyer only).
 
     The plan cannot be changed afterwards.
     """
-    run_room_action(state, room, "close", said, as_json, lambda response: f"Closed: {response['title']}.")
+    run_room_action(state, room, "close", fields, as_json, lambda response: f"Closed: {response['title']}.")
 
 
 @click.command("next")
@@ -389,9 +389,9 @@ def close_room(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -
 @json_option
 @with_examples("coopnode room next energy 'Heat from the oven for the shop'")
 @pass_state
-def start_next_goal(state: CliContext, /, room: str, *, as_json: bool, **said: Any) -> None:
+def start_next_goal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Start the next goal, TITLE, in a closed ROOM."""
-    run_room_action(state, room, "next", said, as_json, lambda response: f"Next goal started: {response['title']}")
+    run_room_action(state, room, "next", fields, as_json, lambda response: f"Next goal started: {response['title']}")
 
 
 COMMANDS = (

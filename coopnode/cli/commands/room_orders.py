@@ -32,7 +32,7 @@ def link_order(state: CliContext, room: str, order: str, task: str, *, as_json: 
         (entry["number"], entry["title"], entry["owner"], entry["status"], titles.get(entry["task"], ""))
         for entry in response["orders"]
     ]
-    output.print_table(("number", "what", "of", "status", "for"), rows)
+    output.print_table(("number", "item", "seller", "status", "for"), rows)
 
 
 @click.command("needs")

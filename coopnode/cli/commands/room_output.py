@@ -158,7 +158,7 @@ class RoomPrinter:
             for item in self._room["measures"]
         ]
         if rows:
-            output.print_table(("measure", "unit", ">from", ">to", "by", ">now", ">done", "how"), rows)
+            output.print_table(("measure", "unit", ">from", ">to", "by", ">now", ">done", "notes"), rows)
 
     def _print_proposals(self) -> None:
         for proposal in self._room["proposals"]:
@@ -174,7 +174,7 @@ class RoomPrinter:
                 for entry in proposal["measures"]
             ]
             if rows:
-                output.print_table(("measure", "unit", ">from", ">to", "by", "how"), rows)
+                output.print_table(("measure", "unit", ">from", ">to", "by", "notes"), rows)
             output.print_line(
                 f"Signed by {_join_names(entry['who'] for entry in proposal['signed'])}; missing: "
                 f"{_join_names(proposal['missing'])}."
@@ -213,7 +213,7 @@ class RoomPrinter:
             )
             for item in room["tasks"]
         ]
-        _print_section("Plan", ("key", "task", "who", "until", "state"), tasks)
+        _print_section("Plan", ("key", "task", "assignee", "until", "state"), tasks)
         for item in room["tasks"]:
             for label, lines in (("needs", item["needs"]), ("evidence", "\n".join(item["evidence"]))):
                 if lines:
@@ -228,7 +228,7 @@ class RoomPrinter:
             )
             for item in room["promises"]
         ]
-        _print_section("Promises", ("key", "promise", "responsible", "until", "answer"), promises)
+        _print_section("Promises", ("key", "promise", "responsible", "until", "response"), promises)
         offers = [
             (
                 self.shorten_key(item["key"]),
@@ -272,7 +272,7 @@ class RoomPrinter:
             )
             for item in room["issues"]
         ]
-        _print_section("Issues", ("key", "issue", "who", "until", "state", "answer"), issues)
+        _print_section("Issues", ("key", "issue", "assignee", "until", "state", "response"), issues)
         renewals = [
             (
                 self.shorten_key(item["key"]),
@@ -283,7 +283,7 @@ class RoomPrinter:
             )
             for item in room["renewals"]
         ]
-        _print_section("Renewals", ("key", "what", "who", "until", "then"), renewals)
+        _print_section("Renewals", ("key", "title", "assignee", "until", "then"), renewals)
         hours = [
             (
                 self.shorten_key(item["key"]),
@@ -294,7 +294,7 @@ class RoomPrinter:
             )
             for item in room["hours"]
         ]
-        _print_section("Hours of help", ("key", "day", "who", ">hours", "description"), hours)
+        _print_section("Hours of help", ("key", "day", "assignee", ">hours", "description"), hours)
 
     def _print_messages(self, limit: int) -> None:
         messages = self._room["talk"]
@@ -349,7 +349,7 @@ def print_scenario(scenario: Json) -> None:
         for row in scenario["rows"]
     ]
     if rows:
-        output.print_table(("", ">low", ">likely", ">high", "how"), rows)
+        output.print_table(("", ">low", ">likely", ">high", "notes"), rows)
 
 
 def _print_heading(text: str) -> None:

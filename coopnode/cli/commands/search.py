@@ -32,7 +32,7 @@ def search(state: CliContext, words: tuple[str, ...], limit: int, offset: int, *
         return
     if response["listings"]:
         output.print_table(
-            ("title", ">price", ">stock", "said", "seller", "sku"),
+            ("title", ">price", ">stock", "updated", "seller", "sku"),
             [format_listing_row(listing) for listing in response["listings"]],
         )
     output.print_line(

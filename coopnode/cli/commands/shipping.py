@@ -80,7 +80,8 @@ def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
         return
     if response["ways"]:
         output.print_table(
-            ("way", ">fee", ">free from", ">minimum order", "destinations", "days"), map(_format_row, response["ways"])
+            ("method", ">fee", ">free from", ">minimum order", "destinations", "days"),
+            map(_format_row, response["ways"]),
         )
     else:
         output.print_line("No shipping methods yet. Add one with `coopnode shipping set`.")

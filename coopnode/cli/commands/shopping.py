@@ -35,7 +35,7 @@ def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None
     if as_json:
         output.print_json(response)
     else:
-        output.print_line(f"'{response['name']}' has {output.pluralize(response['lines'], 'thing')}.")
+        output.print_line(f"'{response['name']}' has {output.pluralize(response['lines'], 'item')}.")
 
 
 @shopping_list.command("remove")
@@ -115,7 +115,7 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
     output.print_table(
         ("item", "best match", "buy", ">cost", "seller", "product"), map(_format_match_row, response["lines"])
     )
-    output.print_line(f"{response['found']} of {output.pluralize(len(response['lines']), 'thing')} found.")
+    output.print_line(f"{response['found']} of {output.pluralize(len(response['lines']), 'item')} found.")
     if response["note"]:
         output.print_note(response["note"])
 
@@ -153,13 +153,13 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
 )
 @pass_state
 def plan_route(
-    state: CliContext, /, file: str, *, km: int | None, budget: str | None, as_json: bool, **said: Any
+    state: CliContext, /, file: str, *, km: int | None, budget: str | None, as_json: bool, **fields: Any
 ) -> None:
     """Plan a route for the items in FILE, as for `match`."""
-    said["metres"] = None if km is None else km * 1_000
-    said["budget_minor"] = None if budget is None else _parse_budget(state, budget)
-    said["criteria"] = list(said["criteria"])
-    arguments = {name: value for name, value in said.items() if value not in (None, "")}
+    fields["metres"] = None if km is None else km * 1_000
+    fields["budget_minor"] = None if budget is None else _parse_budget(state, budget)
+    fields["criteria"] = list(fields["criteria"])
+    arguments = {name: value for name, value in fields.items() if value not in (None, "")}
     response = state.call("list.plan", **_load_list_arguments(state, file), **arguments)
     if as_json:
         output.print_json(response)
@@ -176,7 +176,7 @@ def plan_route(
             )
     output.print_line()
     output.print_table(
-        ("by", ">money", ">km", ">minutes", ">stops", ">missing"), map(_format_plan_row, response["plans"])
+        ("by", ">cost", ">km", ">minutes", ">stops", ">missing"), map(_format_plan_row, response["plans"])
     )
     if response["note"]:
         output.print_note(response["note"])

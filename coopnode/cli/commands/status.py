@@ -91,7 +91,7 @@ def peers(state: CliContext, *, as_json: bool) -> None:
     if as_json:
         output.print_json(response)
         return
-    columns = ("peer", "member", "keeps", "url", "since", ">in", ">out")
+    columns = ("peer", "member", "stores", "url", "since", ">in", ">out")
     output.print_table(columns, [_format_peer_row(entry) for entry in response["peers"]])
     output.print_line(
         f"Connected to {output.pluralize(len(response['peers']), 'peer')}; "
@@ -134,16 +134,16 @@ def notify(state: CliContext, *, as_json: bool) -> None:
             "restart the node."
         )
     for channel in () if as_json else channels:
-        label = {"posted": "webhook", "mailed": "e-mail"}[channel["way"]]
+        label = {"posted": "webhook", "mailed": "email"}[channel["way"]]
         output.print_line(f"{label}: {channel['why'] or 'sent'}.")
     if any(channel["why"] for channel in channels):
         raise click.exceptions.Exit(1)
 
 
 @click.command()
-@click.option("--anyway", is_flag=True, required=True, help="Confirm the override.")
+@click.option("--force", "anyway", is_flag=True, required=True, help="Confirm the override.")
 @json_option
-@with_examples("coopnode publish --anyway")
+@with_examples("coopnode publish --force")
 @pass_state
 def publish(state: CliContext, *, anyway: bool, as_json: bool) -> None:
     """Publish pending changes without waiting for peers.

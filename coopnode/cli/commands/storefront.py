@@ -52,7 +52,7 @@ def license_group() -> None:
 @click.argument("name")
 @click.option("--text", help="Introduction shown at the top.")
 @click.option("--color", help="Theme color, such as '#12654a'; '' for none.")
-@click.option("--front", "key", default="", help="URL slug of an existing storefront to update.")
+@click.option("--storefront", "key", default="", help="URL slug of an existing storefront to update.")
 @json_option
 @with_examples("coopnode storefront set 'Corner' --text 'Everything for bakers' --color '#8a5a10'")
 @pass_state
@@ -84,12 +84,12 @@ def list_storefronts(state: CliContext, *, as_json: bool) -> None:
 
 
 @storefront.command("show")
-@click.argument("front")
+@click.argument("front", metavar="STOREFRONT")
 @json_option
 @with_examples("coopnode storefront show corner")
 @pass_state
 def show_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
-    """Show the items of storefront FRONT, including hidden ones."""
+    """Show the items of STOREFRONT, including hidden ones."""
     response = state.call("section.list", front=front)
     if as_json:
         output.print_json(response)
@@ -104,19 +104,19 @@ def show_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
             (entry["title"], entry["member_name"], "", HIDDEN_REASONS[entry["why"]]) for entry in section["missing"]
         ]
         if rows or hidden:
-            output.print_table(("article", "sold by", ">price", "commission"), rows + hidden)
+            output.print_table(("product", "sold by", ">price", "commission"), rows + hidden)
         output.print_line()
     if not response["sections"]:
         output.print_line(f"No sections yet. Add one with `coopnode storefront section set {front} NAME`.")
 
 
 @storefront.command("remove")
-@click.argument("front")
+@click.argument("front", metavar="STOREFRONT")
 @json_option
 @with_examples("coopnode storefront remove corner")
 @pass_state
 def close_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
-    """Close the storefront FRONT. Your products are unaffected."""
+    """Close STOREFRONT. Your products are unaffected."""
     _print_result(state.call("storefront.remove", key=front), f"'{front}' is closed.", as_json=as_json)
 
 
@@ -124,11 +124,11 @@ def close_storefront(state: CliContext, front: str, *, as_json: bool) -> None:
 
 
 @section_group.command("set")
-@click.argument("front")
+@click.argument("front", metavar="STOREFRONT")
 @click.argument("name")
 @click.option("--text", help="Description of the section.")
 @click.option("--position", type=click.IntRange(0, 1_000_000), help="Sort position. Default: last.")
-@click.option("--together/--apart", default=None, help="Whether the items form a bundle that is bought together.")
+@click.option("--together/--separate", default=None, help="Whether the items form a bundle that is bought together.")
 @click.option(
     "--with", "goes_with", nargs=2, metavar="MEMBER SKU", help="Show the section as accessories for this product."
 )
@@ -145,37 +145,39 @@ def set_section(
     goes_with: tuple[str, str] | None,
     instead_of: tuple[str, str] | None,
     as_json: bool,
-    **said: Any,
+    **options: Any,
 ) -> None:
-    """Create or update the section NAME in storefront FRONT."""
+    """Create or update the section NAME in STOREFRONT."""
     relation = (
         {"of": list(instead_of), "goes": "instead"} if instead_of else {"of": list(goes_with)} if goes_with else {}
     )
     _print_result(
-        state.call("section.set", front=front, name=name, **said, **relation),
+        state.call("section.set", front=front, name=name, **options, **relation),
         f"Saved section '{name}'.",
         as_json=as_json,
     )
 
 
 @section_group.command("remove")
-@click.argument("front")
+@click.argument("front", metavar="STOREFRONT")
 @click.argument("section")
 @json_option
 @with_examples("coopnode storefront section remove corner 'For your first loaf'")
 @pass_state
 def remove_section(state: CliContext, front: str, section: str, *, as_json: bool) -> None:
-    """Remove SECTION from the storefront FRONT."""
+    """Remove SECTION from STOREFRONT."""
     _print_result(state.call("section.remove", front=front, section=section), f"Removed '{section}'.", as_json=as_json)
 
 
 @item_group.command("add")
-@click.argument("front")
+@click.argument("front", metavar="STOREFRONT")
 @click.argument("section")
 @click.argument("member")
 @click.argument("sku")
 @click.option("--text", default="", help="Your own description of the product.")
-@click.option("--packs", type=click.IntRange(1, 100_000), default=1, show_default=True, help="Suggested quantity.")
+@click.option(
+    "--quantity", "packs", type=click.IntRange(1, 100_000), default=1, show_default=True, help="Suggested quantity."
+)
 @json_option
 @with_examples("coopnode storefront item add corner 'For your first loaf' 'The Mill' w1 --text 'Stone ground'")
 @pass_state
@@ -189,7 +191,7 @@ def add_item(state: CliContext, /, front: str, section: str, *, as_json: bool, *
 
 
 @item_group.command("remove")
-@click.argument("front")
+@click.argument("front", metavar="STOREFRONT")
 @click.argument("section")
 @click.argument("member")
 @click.argument("sku")
@@ -207,7 +209,9 @@ def remove_item(state: CliContext, front: str, section: str, member: str, sku: s
 
 @license_group.command("request")
 @click.argument("member")
-@click.option("--front", default="", help="The storefront that will show the products. Default: the first.")
+@click.option(
+    "--storefront", "front", default="", help="The storefront that will show the products. Default: the first."
+)
 @click.option("--text", default="", help="Message to the seller.")
 @json_option
 @with_examples("coopnode storefront license request 'Bolts and More' --text 'Your lamps, for my readers'")
@@ -277,12 +281,12 @@ def revoke_license(state: CliContext, name: str, *, as_json: bool) -> None:
 
 @license_group.command("reject")
 @click.argument("member")
-@click.argument("why")
+@click.argument("why", metavar="REASON")
 @json_option
 @with_examples("coopnode storefront license reject 'Corner Shop' 'We can hardly make enough for our own buyers'")
 @pass_state
 def decline_license_request(state: CliContext, member: str, why: str, *, as_json: bool) -> None:
-    """Decline MEMBER's license request with the reason WHY."""
+    """Decline MEMBER's license request with a REASON."""
     _print_result(state.call("license.refuse", member=member, why=why), "Your response was sent.", as_json=as_json)
 
 

@@ -11,7 +11,7 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 
 
 @click.group("treasury")
-@with_examples("coopnode treasury show 2026", "coopnode treasury export --form beancount")
+@with_examples("coopnode treasury show 2026", "coopnode treasury export --format beancount")
 def treasury() -> None:
     """View the co-op's fees, contributions and spending."""
 
@@ -179,13 +179,14 @@ def report_node_cost(state: CliContext, amount: str, *, currency: str, text: str
 @treasury.command("export")
 @click.argument("period", required=False, default="")
 @click.option(
-    "--form",
+    "--format",
+    "form",
     type=click.Choice(["hledger", "beancount", "csv"]),
     default="hledger",
     show_default=True,
     help="Output format.",
 )
-@with_examples("coopnode treasury export 2026 --form beancount > treasury.beancount")
+@with_examples("coopnode treasury export 2026 --format beancount > treasury.beancount")
 @pass_state
 def export_journal(state: CliContext, period: str, *, form: str) -> None:
     """Export the journal for plain-text accounting or as CSV."""

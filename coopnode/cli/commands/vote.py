@@ -18,7 +18,7 @@ STATE_LABELS = {
     "notice": "notice",
     "open": "open",
     "counting": "counting",
-    "carried": "carried",
+    "carried": "passed",
     "enacted": "in effect",
     "rejected": "not passed",
     "no_quorum": "no quorum",
@@ -88,7 +88,7 @@ def _format_summary(visible: int, finished: int, awaiting: int) -> str:
     if finished:
         parts.append(f"{finished:,} more {'is' if finished == 1 else 'are'} finished: `coopnode vote list --all`.")
     if awaiting:
-        parts.append(f"{output.pluralize(awaiting, 'vote')} {'waits' if awaiting == 1 else 'wait'} for your ballot.")
+        parts.append(f"{output.pluralize(awaiting, 'vote')} {'awaits' if awaiting == 1 else 'await'} your ballot.")
     return " ".join(parts)
 
 
@@ -128,7 +128,7 @@ def show_vote(state: CliContext, proposal: str | None, *, as_json: bool) -> None
     ballots = [(entry["name"], entry["choice"], entry["why"]) for entry in response["ballots"]]
     if ballots:
         output.print_line()
-        output.print_table(("member", "ballot", "why"), ballots)
+        output.print_table(("member", "ballot", "reason"), ballots)
     for entry in response["comments"]:
         output.print_line()
         output.print_line(f"{entry['name']}, {output.format_time(entry['updated_at_ms'])}:")
@@ -157,10 +157,10 @@ def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
 @vote.command("cast")
 @click.argument("proposal")
 @click.argument("choice", nargs=-1, required=True)
-@click.option("--why", default="", help="Your reason, visible to everyone.")
+@click.option("--reason", "why", default="", help="Your reason, visible to everyone.")
 @json_option
 @with_examples(
-    "coopnode vote cast 3f2a91c0 yes --why 'More customers'",
+    "coopnode vote cast 3f2a91c0 yes --reason 'More customers'",
     "coopnode vote cast 81b6e2d4 1.5%",
     "coopnode vote cast c07d15aa 'Anna > Carl > Bert'",
     "coopnode vote cast 5e90f3b1 Anna=5 Bert=2",

@@ -49,7 +49,7 @@ DEFAULT_TERM = "1y"
 @click.option("--recall", metavar="MEMBER", help="Remove a member from office.")
 @click.option("--office", metavar="OFFICE", help="With --recall: the office, if the member holds several.")
 @click.option("--spend", nargs=2, metavar="AMOUNT CURRENCY", help="Spend co-op funds: 500.00 EUR.")
-@click.option("--to", metavar="WHOM", help="With --spend: recipient or purpose.")
+@click.option("--to", metavar="RECIPIENT", help="With --spend: recipient or purpose.")
 @click.option("--admit", metavar="NAME", help="Admit an applicant (`coopnode coop applications`).")
 @click.option("--suspend", metavar="MEMBER", help="Suspend a member's vote and listings.")
 @click.option("--for", "for_", metavar="TIME", help="With --suspend: duration, such as 30d.")

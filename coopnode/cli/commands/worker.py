@@ -14,7 +14,7 @@ from coopnode.common.errors import InvalidInputError
 
 
 @click.command()
-@click.argument("store", envvar="COOPNODE_STORE", default="")
+@click.argument("store", metavar="[DATABASE]", envvar="COOPNODE_STORE", default="")
 @click.option(
     "--node", "node_url", default="", help="URL of the node, if this machine reaches it at a different address."
 )
@@ -25,7 +25,7 @@ from coopnode.common.errors import InvalidInputError
 def worker(state: CliContext, store: str, node_url: str, host: str | None, port: int | None) -> None:
     """Serve buyers from a remote node's PostgreSQL database.
 
-    STORE is the database URL and defaults to COOPNODE_STORE. Requests that only the node can handle are forwarded to
+    DATABASE is the database URL and defaults to COOPNODE_STORE. Requests that only the node can handle are forwarded to
     it. Runs until Ctrl-C.
     """
     import asyncio

@@ -37,7 +37,7 @@ def acquire_demo_dir(path: Path) -> DirectoryLock:
     Raises NodeError if the directory contains something other than a demo.
     """
     if path.exists() and not (path / MARKER_NAME).exists() and (not path.is_dir() or any(path.iterdir())):
-        raise NodeError(f"{path} is not a demo directory. Choose another one with --folder.")
+        raise NodeError(f"{path} is not a demo directory. Choose another one with --dir.")
     path.mkdir(parents=True, exist_ok=True, mode=0o700)
     deadline = time.monotonic() + TAKEOVER_TIMEOUT_S
     lock = _acquire_marker_lock(path, deadline)
@@ -73,7 +73,7 @@ def _acquire_marker_lock(path: Path, deadline: float) -> DirectoryLock:
 
 def _sleep_or_time_out(path: Path, deadline: float) -> None:
     if time.monotonic() > deadline:
-        raise DemoFailedError(f"An earlier demo in {path} did not stop. End its processes or choose another --folder.")
+        raise DemoFailedError(f"An earlier demo in {path} did not stop. End its processes or choose another --dir.")
     time.sleep(0.1)
 
 

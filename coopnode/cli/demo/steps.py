@@ -125,9 +125,9 @@ class DemoScenario:
                     report, _ = import_file(client, file, keep_going=True)
                     if not report.imported:
                         raise DemoFailedError(f"{file.name} contains no products.")
-                    skipped = f", {output.pluralize(report.bad, 'bad row')} skipped" if report.bad else ""
+                    skipped = f", {output.pluralize(report.bad, 'invalid row')} skipped" if report.bad else ""
                     output.print_line(
-                        f"  {node.shop.name}: {output.pluralize(report.imported, 'article')} from {file.name}{skipped}"
+                        f"  {node.shop.name}: {output.pluralize(report.imported, 'product')} from {file.name}{skipped}"
                     )
 
     def _wait_for_convergence(self) -> None:
@@ -155,7 +155,7 @@ class DemoScenario:
             f"{output.pluralize(results['total'], 'listing')}"
         )
         output.print_table(
-            ("title", ">price", ">stock", "said", "seller", "sku"),
+            ("title", ">price", ">stock", "updated", "seller", "sku"),
             [format_listing_row(listing) for listing in results["listings"]],
         )
 

@@ -62,7 +62,7 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
         "coop", "attest", anna.run_json("status")["member"], "local"
     )
     assert "Adopted criteria: local" in anna.run_failing("coop", "attest", "dora", "fresh")
-    confirmation = bert.run_ok("coop", "attest", "dora", "local", "--why", "I know the place")
+    confirmation = bert.run_ok("coop", "attest", "dora", "local", "--reason", "I know the place")
     assert confirmation.startswith("Attested for dora until ")
     assert confirmation.endswith(": Is it near?\n")
     advance_time(net, 2)
@@ -84,7 +84,7 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
     assert bert.invoke("coop", "leave", stdin="n\n").exit_code == 1
     advance_time(net, 2)
     assert "3 members" in anna.run_ok("coop", "roster")
-    assert "with the next block" in bert.run_ok("coop", "leave", "--yes", "--why", "We close")
+    assert "with the next block" in bert.run_ok("coop", "leave", "--yes", "--reason", "We close")
     advance_time(net, 2)
     assert anna.run_ok("coop", "roster").endswith(
         "2 members, 2 eligible to vote.\n1 former member: `coopnode coop roster --all`.\n"
@@ -133,8 +133,8 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     assert output.startswith("Minutes of North\n\nCharter, 15 Jan 2027, 08:00 UTC\n  The co-op is founded by anna.\n")
     assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
     assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
-    assert anna.run_ok("minutes", "--page", "4").count("\nPage ") == 1
-    assert "Block 99 does not exist" in anna.run_failing("minutes", "--page", "99")
+    assert anna.run_ok("minutes", "--block", "4").count("\nPage ") == 1
+    assert "Block 99 does not exist" in anna.run_failing("minutes", "--block", "99")
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
     assert "4 earlier pages not shown" in last.stderr

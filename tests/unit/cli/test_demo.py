@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 
 def start_demo(folder: Path, *args: str) -> subprocess.Popen[str]:
-    command = [sys.executable, "-u", "-m", "coopnode", "demo", "--folder", str(folder), *args]
+    command = [sys.executable, "-u", "-m", "coopnode", "demo", "--dir", str(folder), *args]
     pipe = subprocess.PIPE
     return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
 
@@ -108,7 +108,7 @@ def test_crashed_node_is_reported(tmp_path: Path, pids: list[int]) -> None:
 
 def test_non_demo_directory_is_not_modified(tmp_path: Path) -> None:
     (tmp_path / "thesis.txt").write_text("ten years")
-    result = CliRunner().invoke(main, ["demo", "--once", "--folder", str(tmp_path)])
+    result = CliRunner().invoke(main, ["demo", "--once", "--dir", str(tmp_path)])
     assert result.exit_code == 1
     assert "not a demo directory" in result.stderr
     assert (tmp_path / "thesis.txt").read_text() == "ten years"

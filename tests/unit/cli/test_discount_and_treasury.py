@@ -19,7 +19,7 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_discounts_are_added_and_removed(member: NodeCli) -> None:
     assert "No discounts yet" in member.invoke("discount", "list").stdout
-    sack = ("--price", "18,50", "--sku", "flour-25", "--from-packs", "4", "--until", "2999-12-31")
+    sack = ("--price", "18,50", "--sku", "flour-25", "--min-quantity", "4", "--until", "2999-12-31")
     assert member.invoke("discount", "set", "By the sack", *sack).exit_code == 0
     assert member.invoke("discount", "set", "Give and take", "--percent", "7.5", "--mutual").exit_code == 0
     output = member.invoke("discount", "list").stdout
@@ -51,7 +51,7 @@ def test_treasury_report_is_shown_and_only_treasurer_can_record(member: NodeCli)
     assert "1 of 1 members report node costs of 6.50 EUR per month." in output
     assert "Only the treasurer" in member.run_failing("treasury", "record", "contribution", "250", "--name", "Mill")
     assert "is not a valid period" in member.run_failing("treasury", "show", "soon")
-    assert member.invoke("treasury", "export", "--form", "csv").stdout.startswith("date,what,who,amount")
+    assert member.invoke("treasury", "export", "--format", "csv").stdout.startswith("date,what,who,amount")
 
 
 def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:

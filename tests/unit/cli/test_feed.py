@@ -29,7 +29,7 @@ def test_feeds_are_configured_without_a_running_node(member: NodeCli) -> None:
     assert "No node is running" in member.run_failing("feed", "run", "till")
     assert member.invoke("feed", "pause", "till").stdout == "The feed till rests.\n"
     assert "rests" in member.invoke("feed", "show", "till").stdout
-    assert member.run_json("feed", "pause", "till", "--end")["paused"] is False
+    assert member.run_json("feed", "pause", "till", "--resume")["paused"] is False
     assert member.invoke("feed", "log", "till").stdout == "0 runs.\n"
     assert "Its 0 articles remain" in member.invoke("feed", "remove", "till").stdout
     assert "Feed 'till' does not exist" in member.run_failing("feed", "show", "till")

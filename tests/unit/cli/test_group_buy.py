@@ -47,4 +47,4 @@ def test_organizer_opens_inspects_and_closes(group: GroupBuyEnvironment, monkeyp
     assert "Maximum price per piece: 12 more units are needed" in output.replace("5.50 EUR ", "")
     assert bert.invoke("group-buy", "close", "olive").stdout == "Closed and ordered from anna.\n"
     assert "is already closed" in bert.run_failing("group-buy", "close", "olive")
-    assert "Cancelled by the organizer" in bert.invoke("group-buy", "close", "oil", "--off").stdout
+    assert "Cancelled by the organizer" in bert.invoke("group-buy", "close", "oil", "--cancel").stdout

@@ -52,7 +52,7 @@ def test_unknown_seller_is_reported(host: NodeCli, command: tuple[str, ...]) -> 
 def test_removing_the_only_copy_of_keys_requires_a_flag(host: NodeCli) -> None:
     assert "their keys exist only here" in host.run_failing("host", "remove", "mill")
     assert (host.home / "hosted" / "mill" / "keys.json").exists()
-    assert host.run_json("host", "remove", "mill", "--for-good")["removed"]
+    assert host.run_json("host", "remove", "mill", "--force")["removed"]
     assert not (host.home / "hosted" / "mill").exists()
     assert "0 sellers" in host.invoke("host", "list").stdout
 

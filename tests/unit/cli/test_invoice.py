@@ -24,7 +24,7 @@ def test_invoice_settings_are_updated_incrementally(member: NodeCli) -> None:
     output = member.invoke("invoice", "settings", "show").stdout
     for expected in ("name", "Mill", "Berlin", "DE136695976", "due immediately", "automatically on shipment"):
         assert expected in output
-    member.invoke("invoice", "settings", "set", "--prefix", "", "--by-hand")
+    member.invoke("invoice", "settings", "set", "--prefix", "", "--manual")
     settings = member.run_json("invoice", "settings", "show")
     assert (settings["city"], settings["prefix"], settings["automatic"]) == ("Berlin", "", False)
 

@@ -83,10 +83,10 @@ def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment)
     market.post.deliver_all()
     bert = open_offline_cli(market, "bert")
     assert "is not an available shipping method: parcel, pick-up" in bert.run_failing(
-        "order", "confirm", order["thread"], "--way", "drone"
+        "order", "confirm", order["thread"], "--shipping", "drone"
     )
     assert bert.invoke("order", "confirm", order["thread"], "--reference", "B-7").exit_code == 0
-    assert bert.invoke("order", "report-payment", order["thread"], "--how", "cash").exit_code == 0
+    assert bert.invoke("order", "report-payment", order["thread"], "--method", "cash").exit_code == 0
     assert "not possible now" in bert.run_failing("order", "receive", order["thread"])
     market.net.start("bert")
     market.post.deliver_all()
@@ -96,7 +96,7 @@ def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment)
     for args in (
         ("receive",),
         ("dispute", "It is open."),
-        ("return", "--line", "flour=1", "--why", "Open"),
+        ("return", "--line", "flour=1", "--reason", "Open"),
     ):
         assert bert.invoke("order", args[0], "2027-00001", *args[1:]).exit_code == 0
     details = bert.run_json("order", "show", "2027-00001")

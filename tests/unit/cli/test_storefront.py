@@ -19,7 +19,9 @@ def test_storefront_is_created_filled_and_closed(tmp_path: Path) -> None:
     section = ("mill-lane", "For bakers")
     assert member.invoke("storefront", "section", "set", *section, "--text", "Begin here", "--together").exit_code == 0
     assert (
-        member.invoke("storefront", "item", "add", *section, "Mill", "A1", "--text", "Fine", "--packs", "2").exit_code
+        member.invoke(
+            "storefront", "item", "add", *section, "Mill", "A1", "--text", "Fine", "--quantity", "2"
+        ).exit_code
         == 0
     )
     assert "has no product with SKU 'w2'" in member.run_failing("storefront", "item", "add", *section, "Mill", "w2")

@@ -30,8 +30,8 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     poll = open_poll(net, anna, "Open on Mondays?", "--text", "One\nTwo", closes="10s")
     assert anna.run_ok("vote", "list").splitlines()[1].split()[:2] == ["*", poll]
     assert f"coopnode vote cast {poll}" in bert.invoke("vote", "remind").stdout
-    bert.run_ok("vote", "cast", poll, "no", "--why", "Tired")
-    output = bert.run_ok("vote", "cast", poll, "yes", "--why", "Rested")
+    bert.run_ok("vote", "cast", poll, "no", "--reason", "Tired")
+    output = bert.run_ok("vote", "cast", poll, "yes", "--reason", "Rested")
     assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot is recorded but not yet counted.")
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
