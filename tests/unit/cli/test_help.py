@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import cache
 from itertools import takewhile
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from click.testing import CliRunner
 from coopnode import __version__
 from coopnode.cli import main
 from coopnode.cli.command_index import ENTRIES, TOPICS
+from tests.tools.reference_pages import render_cli
 
 
 def walk_commands(
@@ -59,6 +61,32 @@ def test_examples_use_existing_commands() -> None:
             assert target is not main, line
             if words:
                 assert tuple(names[: len(words)]) == words, line
+
+
+@cache
+def read_reference_sections() -> dict[tuple[str, ...], str]:
+    """Return the sections of the CLI reference, keyed by command."""
+    by_command = {}
+    for part in re.split(r"^#{2,3} ", render_cli(), flags=re.M)[1:]:
+        heading, _, text = part.partition("\n")
+        words = heading.strip("` ").split()
+        if words[:1] == ["coopnode"]:
+            by_command[tuple(words[1:])] = text
+    return by_command
+
+
+def test_reference_lists_exactly_the_existing_commands() -> None:
+    assert set(read_reference_sections()) == set(COMMANDS)
+
+
+@pytest.mark.parametrize("words", COMMANDS, ids=lambda words: " ".join(words) or "coopnode")
+def test_reference_lists_every_option_and_argument(words: tuple[str, ...]) -> None:
+    text = read_reference_sections()[words]
+    for param in COMMANDS[words].params:
+        if isinstance(param, click.Option):
+            assert all(f"`{name}" in text for name in param.opts), f"{param.opts} is missing"
+        else:
+            assert (param.human_readable_name).upper() in text or isinstance(param.type, click.Choice)
 
 
 def test_summaries_match_the_docstrings() -> None:
