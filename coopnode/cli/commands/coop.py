@@ -9,11 +9,11 @@ from coopnode.cli.commands import members
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
 CHARTERS = {
-    "worker": "businesses that know each other; everybody votes",
-    "retail": "shops and their customers' co-ops, with hundreds of members or more",
-    "food": "food growers, producers and shops that attest to each other's standards",
-    "distributors": "wholesalers and importers; newcomers are admitted by vote",
-    "fast": "for testing only: decisions take seconds",
+    "worker": "businesses that know each other; every member votes",
+    "retail": "retailers and consumer co-ops with hundreds of members or more",
+    "food": "food growers, producers and shops that attest each other",
+    "distributors": "wholesalers and importers; new members are admitted by vote",
+    "fast": "for testing: decisions take seconds; not for real votes",
 }
 """Duplicated from the charter presets, which are too slow to import for `--help`."""
 

@@ -120,7 +120,7 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
 @click.option(
     "--until", default="1y", show_default=True, metavar="TIME", help="How long the attestation is valid; 0 revokes it."
 )
-@click.option("--reason", "why", default="", help="Supporting details, visible to everyone.")
+@click.option("--why", default="", help="Supporting details, visible to everyone.")
 @json_option
 @with_examples("coopnode coop attest 'Mill Street Bakery' local --until 1y")
 @pass_state
@@ -143,10 +143,10 @@ def attest_member(state: CliContext, member: str, criterion: str, until: str, wh
 
 
 @click.command("leave")
-@click.option("--reason", "why", default="", help="Your reason, visible to everyone.")
+@click.option("--why", default="", help="Your reason, visible to everyone.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
-@with_examples("coopnode coop leave --reason 'We close the shop'")
+@with_examples("coopnode coop leave --why 'We close the shop'")
 @pass_state
 def leave_coop(state: CliContext, why: str, *, yes: bool, as_json: bool) -> None:
     """Leave the co-op. Rejoining requires a vote."""

@@ -66,9 +66,9 @@ def accept_order(state: CliContext, name: str, *, lines: tuple[str, ...], text: 
 
 @order.command("reject")
 @_order_argument
-@click.option("--reason", "why", required=True, help="Reason shown to the buyer.")
+@click.option("--why", required=True, help="Reason shown to the buyer.")
 @json_option
-@with_examples("coopnode order reject 7c1f --reason 'We are closed this week.'")
+@with_examples("coopnode order reject 7c1f --why 'We are closed this week.'")
 @pass_state
 def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> None:
     """Reject an order."""
@@ -79,14 +79,14 @@ def reject_order(state: CliContext, name: str, *, why: str, as_json: bool) -> No
 @_order_argument
 @_lines_option
 @click.option("--carrier", help="Name of the carrier.")
-@click.option("--tracking", "track", help="Tracking number or link.")
+@click.option("--track", help="Tracking number or link.")
 @click.option(
     "--shipment", "parcel", type=click.IntRange(1), help="Number of an already packed shipment. Default: a new one."
 )
 @_text_option
 @json_option
 @with_examples(
-    "coopnode order ship 2027-00012 --carrier DHL --tracking 0034043", "coopnode order ship 2027-00012 --line salt"
+    "coopnode order ship 2027-00012 --carrier DHL --track 0034043", "coopnode order ship 2027-00012 --line salt"
 )
 @pass_state
 def ship_order(state: CliContext, /, name: str, *, lines: tuple[str, ...], as_json: bool, **options: Any) -> None:
@@ -234,9 +234,9 @@ def mark_received(state: CliContext, /, name: str, *, lines: tuple[str, ...], as
 @order.command("return")
 @_order_argument
 @_lines_option
-@click.option("--reason", "why", required=True, help="Reason shown to the seller.")
+@click.option("--why", required=True, help="Reason shown to the seller.")
 @json_option
-@with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --reason 'The bag is open.'")
+@with_examples("coopnode order return 2027-00012 --line flour-1kg=1 --why 'The bag is open.'")
 @pass_state
 def request_return(state: CliContext, name: str, *, lines: tuple[str, ...], why: str, as_json: bool) -> None:
     """Request a return."""
@@ -292,9 +292,9 @@ def close_dispute(state: CliContext, name: str, *, text: str | None, as_json: bo
 @order.command("cancel")
 @_order_argument
 @_lines_option
-@click.option("--reason", "why", help="Reason shown to the other party.")
+@click.option("--why", help="Reason shown to the other party.")
 @json_option
-@with_examples("coopnode order cancel 2027-00012 --line salt --reason 'It is sold out.'")
+@with_examples("coopnode order cancel 2027-00012 --line salt --why 'It is sold out.'")
 @pass_state
 def cancel_order(state: CliContext, name: str, *, lines: tuple[str, ...], why: str | None, as_json: bool) -> None:
     """Cancel items that have not shipped."""

@@ -209,9 +209,9 @@ def replace_guest_link(state: CliContext, room: str, guest: str, *, as_json: boo
 @room.command("remove")
 @click.argument("room")
 @click.argument("who", metavar="PARTICIPANT")
-@click.option("--reason", "why", default="", help="Reason shown to everyone in the room.")
+@click.option("--why", default="", help="Reason shown to everyone in the room.")
 @json_option
-@with_examples("coopnode room remove energy 'Heat Works' --reason 'They have no time this year.'")
+@with_examples("coopnode room remove energy 'Heat Works' --why 'They have no time this year.'")
 @pass_state
 def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Remove PARTICIPANT from ROOM (buyer only).
@@ -225,9 +225,9 @@ def remove_participant(state: CliContext, /, room: str, *, as_json: bool, **fiel
 
 @room.command("leave")
 @click.argument("room")
-@click.option("--reason", "why", default="", help="Reason shown to everyone in the room.")
+@click.option("--why", default="", help="Reason shown to everyone in the room.")
 @json_option
-@with_examples("coopnode room leave energy --reason 'We have no time this year.'")
+@with_examples("coopnode room leave energy --why 'We have no time this year.'")
 @pass_state
 def leave_room(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Leave ROOM. The buyer must close it instead."""

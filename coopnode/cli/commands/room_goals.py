@@ -75,11 +75,11 @@ def goal_options(function: F) -> F:
 @click.argument("room")
 @click.argument("goal", required=False)
 @goal_options
-@click.option("--reason", "why", help="Reason for the change.")
+@click.option("--why", help="Reason for the change.")
 @json_option
 @with_examples(
     "coopnode room propose energy 'Halve our energy bill' --measure 'Energy [kWh]: 5200 -> 2600 by 2027-12-31'",
-    "coopnode room propose energy --budget '15000 EUR' --reason 'The roof must be repaired first.'",
+    "coopnode room propose energy --budget '15000 EUR' --why 'The roof must be repaired first.'",
 )
 @pass_state
 def propose_goal(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
@@ -175,9 +175,9 @@ def _read_table(file: Path) -> str:
 @click.command("choose")
 @click.argument("room")
 @click.argument("key", metavar="SCENARIO")
-@click.option("--reason", "why", help="Reason for the choice.")
+@click.option("--why", help="Reason for the choice.")
 @json_option
-@with_examples("coopnode room choose energy panels --reason 'It pays back soonest.'")
+@with_examples("coopnode room choose energy panels --why 'It pays back soonest.'")
 @pass_state
 def choose_scenario(state: CliContext, /, room: str, *, as_json: bool, **fields: Any) -> None:
     """Choose a SCENARIO of ROOM by key or name (buyer only)."""
@@ -228,10 +228,10 @@ def save_promise(state: CliContext, /, room: str, *, as_json: bool, **fields: An
 @click.command("take")
 @click.argument("room")
 @click.argument("key", metavar="PROMISE")
-@click.option("--no", "is_no", is_flag=True, help="Decline the promise. Requires --reason.")
-@click.option("--reason", "why", help="Reason shown to the other participants.")
+@click.option("--no", "is_no", is_flag=True, help="Decline the promise. Requires --why.")
+@click.option("--why", help="Reason shown to the other participants.")
 @json_option
-@with_examples("coopnode room take energy ready", "coopnode room take energy ready --no --reason 'Only after Easter.'")
+@with_examples("coopnode room take energy ready", "coopnode room take energy ready --no --why 'Only after Easter.'")
 @pass_state
 def respond_to_promise(state: CliContext, /, room: str, *, is_no: bool, as_json: bool, **fields: Any) -> None:
     """Accept or decline a PROMISE assigned to you in ROOM.
@@ -328,7 +328,7 @@ def save_renewal(state: CliContext, /, room: str, *, as_json: bool, **fields: An
 @click.argument("key", metavar="RENEWAL")
 @click.argument("answer", type=click.Choice(("renew", "next", "end")))
 @click.option("--until", metavar="DAY", help="New expiry date, with renew.")
-@click.option("--reason", "why", help="Reason shown to the other participants.")
+@click.option("--why", help="Reason shown to the other participants.")
 @json_option
 @with_examples("coopnode room renew energy care renew --until 2029-03-31", "coopnode room renew energy care end")
 @pass_state

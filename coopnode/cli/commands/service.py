@@ -14,6 +14,7 @@ import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 from click.core import ParameterSource
@@ -23,7 +24,9 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.node.systemd import UNIT_HEADER, ServiceDefinition
+
+if TYPE_CHECKING:
+    from coopnode.node.systemd import ServiceDefinition
 
 DEFAULT_ACCOUNT = "coopnode"
 SYSTEMD_RUNTIME_DIR = Path("/run/systemd/system")
@@ -59,6 +62,8 @@ class SystemdUnit:
 
     def is_installed(self) -> bool:
         """Return whether our unit file exists. Raises NodeError if someone else wrote it."""
+        from coopnode.node.systemd import UNIT_HEADER
+
         try:
             text = self.path.read_text("utf-8")
         except FileNotFoundError:
@@ -106,6 +111,8 @@ def install(
     state: CliContext, place: SystemdUnit, account: str | None, passphrase_file: Path | None, *, only_print: bool
 ) -> None:
     """Install the service and start it now and at boot."""
+    from coopnode.node.systemd import ServiceDefinition
+
     if account is not None and not place.is_system:
         raise InvalidInputError("Only root can use --as. Without it, the node runs as you.")
     account = (account or DEFAULT_ACCOUNT) if place.is_system else None

@@ -141,9 +141,9 @@ def notify(state: CliContext, *, as_json: bool) -> None:
 
 
 @click.command()
-@click.option("--force", "anyway", is_flag=True, required=True, help="Confirm the override.")
+@click.option("--anyway", is_flag=True, required=True, help="Confirm the override.")
 @json_option
-@with_examples("coopnode publish --force")
+@with_examples("coopnode publish --anyway")
 @pass_state
 def publish(state: CliContext, *, anyway: bool, as_json: bool) -> None:
     """Publish pending changes without waiting for peers.

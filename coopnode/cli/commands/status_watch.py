@@ -49,7 +49,7 @@ def build_status_rows(response: dict[str, Any], previous: dict[str, Any] | None,
     votes = f", {metrics['votes_waiting']} awaiting your ballot" if metrics["votes_waiting"] else ""
     return [
         ("Node", f"{response['name']}, {response['url']}"),
-        ("State", "ready" if metrics["is_ready"] else "NOT READY"),
+        ("Status", "ready" if metrics["is_ready"] else "NOT READY"),
         *(("Warning", text) for text in warnings),
         ("Requests", f"{get_rate('requests'):.1f} per second, {metrics['failures']:,} failed since startup"),
         ("Peers", f"{metrics['links']} of {output.pluralize(max(0, metrics['members'] - 1), 'other member')}"),

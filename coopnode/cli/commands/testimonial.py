@@ -40,7 +40,7 @@ def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
         for testimonial in response["references"]
     ]
     if rows:
-        columns = ("key", "goal", "result", ">help", "comment", "date", *(() if member else ("visible to",)))
+        columns = ("key", "goal", "result", ">help", "from", "age", *(() if member else ("visible to",)))
         output.print_table(columns, rows)
     output.print_line(f"{output.pluralize(len(rows), 'testimonial')} for {response['name']}.")
 

@@ -157,10 +157,10 @@ def second_proposal(state: CliContext, proposal: str, *, as_json: bool) -> None:
 @vote.command("cast")
 @click.argument("proposal")
 @click.argument("choice", nargs=-1, required=True)
-@click.option("--reason", "why", default="", help="Your reason, visible to everyone.")
+@click.option("--why", default="", help="Your reason, visible to everyone.")
 @json_option
 @with_examples(
-    "coopnode vote cast 3f2a91c0 yes --reason 'More customers'",
+    "coopnode vote cast 3f2a91c0 yes --why 'More customers'",
     "coopnode vote cast 81b6e2d4 1.5%",
     "coopnode vote cast c07d15aa 'Anna > Carl > Bert'",
     "coopnode vote cast 5e90f3b1 Anna=5 Bert=2",

@@ -53,7 +53,7 @@ def test_invalid_backup_arguments_are_reported(member: NodeCli) -> None:
     assert "cannot be combined with --passphrase or --keep" in member.run_failing(
         "backup", file, "--check", "--keep", "3"
     )
-    assert "--keep requires PLACE to be a directory" in member.run_failing("backup", file, "--keep", "3")
+    assert "--keep requires PATH to be a directory" in member.run_failing("backup", file, "--keep", "3")
     assert "No such file" in member.run_failing("restore", str(member.work_dir / "missing"))
     assert "Cannot read the file" in member.run_failing("key", "protect", COOPNODE_PASSPHRASE_FILE="/missing")
 

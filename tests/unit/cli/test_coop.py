@@ -62,7 +62,7 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
         "coop", "attest", anna.run_json("status")["member"], "local"
     )
     assert "Adopted criteria: local" in anna.run_failing("coop", "attest", "dora", "fresh")
-    confirmation = bert.run_ok("coop", "attest", "dora", "local", "--reason", "I know the place")
+    confirmation = bert.run_ok("coop", "attest", "dora", "local", "--why", "I know the place")
     assert confirmation.startswith("Attested for dora until ")
     assert confirmation.endswith(": Is it near?\n")
     advance_time(net, 2)
@@ -84,7 +84,7 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
     assert bert.invoke("coop", "leave", stdin="n\n").exit_code == 1
     advance_time(net, 2)
     assert "3 members" in anna.run_ok("coop", "roster")
-    assert "with the next block" in bert.run_ok("coop", "leave", "--yes", "--reason", "We close")
+    assert "with the next block" in bert.run_ok("coop", "leave", "--yes", "--why", "We close")
     advance_time(net, 2)
     assert anna.run_ok("coop", "roster").endswith(
         "2 members, 2 eligible to vote.\n1 former member: `coopnode coop roster --all`.\n"
@@ -100,7 +100,7 @@ def test_reactivate_and_reconvene(net: InMemoryCoop, members: dict[str, NetworkC
     assert anna.invoke("coop", "reconvene", stdin="\n").exit_code == 1
     output = anna.run_ok("coop", "reconvene", "--yes")
     assert output == (
-        "1 member of 2 needed calls for it.\nOnce there are enough calls, the tellers have 5 seconds to return "
+        "1 member of the 2 required calls for it.\nOnce there are enough calls, the tellers have 5 seconds to return "
         "before the others continue without them.\n"
     )
 
@@ -133,18 +133,18 @@ def test_minutes_as_text_json_and_html(net: InMemoryCoop, members: dict[str, Net
     assert output.startswith("Minutes of North\n\nCharter, 15 Jan 2027, 08:00 UTC\n  The co-op is founded by anna.\n")
     assert "  '<b>Open</b> on Mondays?': 2 yes, 0 no. 2 of 3 voted;" in output
     assert "    Voted: anna, bert.\n    Did not vote: carl.\n" in output
-    assert anna.run_ok("minutes", "--block", "4").count("\nPage ") == 1
+    assert anna.run_ok("minutes", "--block", "4").count("\nBlock ") == 1
     assert "Block 99 does not exist" in anna.run_failing("minutes", "--block", "99")
     last = anna.invoke("minutes", "--limit", "1")
     assert last.stdout.count("UTC\n") == 1
-    assert "4 earlier pages not shown" in last.stderr
+    assert "4 earlier blocks not shown" in last.stderr
     assert [block["page"] for block in anna.run_json("minutes", "--since", "3")["pages"]] == [3, 4]
     assert anna.run_json("minutes", "--since", "2027-01-16")["pages"] == []
     assert len(anna.run_json("minutes", "--since", "2027-01-15")["pages"]) == 5
     assert "is not a valid date" in anna.run_failing("minutes", "--since", "2027-02-30")
-    assert "write 20s" in anna.run_failing("minutes", "--since", "yesterday")
+    assert "use 20s" in anna.run_failing("minutes", "--since", "yesterday")
     path = anna.work_dir / "minutes.html"
-    assert "5 pages" in anna.invoke("minutes", "--html", str(path)).stderr
+    assert "5 blocks" in anna.invoke("minutes", "--html", str(path)).stderr
     text = path.read_text("utf-8")
     assert "&lt;b&gt;Open&lt;/b&gt;" in text
     assert "<b>" not in text

@@ -35,7 +35,7 @@ def test_discounts_are_added_and_removed(member: NodeCli) -> None:
     [
         ((), "Enter either"),
         (("--percent", "120"), "up to 100"),
-        (("--percent", "5", "--until", "tomorrow"), "like 2026-12-31"),
+        (("--percent", "5", "--until", "tomorrow"), "in the form 2026-12-31"),
         (("--percent", "5", "--criterion", "tall"), "Unknown criterion"),
         (("--percent", "5", "--mutual", "--criterion", "tall"), "only one of"),
     ],

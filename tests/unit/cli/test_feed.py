@@ -27,11 +27,11 @@ def test_feeds_are_configured_without_a_running_node(member: NodeCli) -> None:
     assert "already" in member.run_failing("feed", "add", "till", file)
     assert "not run yet" in member.invoke("feed", "list").stdout
     assert "No node is running" in member.run_failing("feed", "run", "till")
-    assert member.invoke("feed", "pause", "till").stdout == "The feed till rests.\n"
-    assert "rests" in member.invoke("feed", "show", "till").stdout
+    assert member.invoke("feed", "pause", "till").stdout == "Paused the feed till.\n"
+    assert "paused" in member.invoke("feed", "show", "till").stdout
     assert member.run_json("feed", "pause", "till", "--resume")["paused"] is False
     assert member.invoke("feed", "log", "till").stdout == "0 runs.\n"
-    assert "Its 0 articles remain" in member.invoke("feed", "remove", "till").stdout
+    assert "Its 0 products remain" in member.invoke("feed", "remove", "till").stdout
     assert "Feed 'till' does not exist" in member.run_failing("feed", "show", "till")
 
 
@@ -54,7 +54,7 @@ def test_running_node_follows_file_changes(member: NodeCli) -> None:
         wait_until(lambda: "needs confirmation" in member.invoke("feed", "list").stdout)
         assert "prices have dropped" in member.invoke("status").stdout
         assert "coopnode feed accept till" in member.invoke("feed", "log", "till").stderr
-        assert "Published: 0 new, 2 changed, 0 gone" in member.invoke("feed", "accept", "till").stdout
+        assert "Published: 0 new, 2 changed, 0 removed" in member.invoke("feed", "accept", "till").stdout
     assert member.run_json("feed", "log", "till")["runs"][0]["outcome"] == "done"
 
 

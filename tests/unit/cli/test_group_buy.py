@@ -26,7 +26,7 @@ def test_member_joins_and_leaves(group: GroupBuyEnvironment) -> None:
     assert cora.invoke("group-buy", "join", "olive", "6").stdout == (
         "Your share: 6 pieces, at most 5.30 EUR each. This is binding.\n"
     )
-    assert "1 pool." in cora.invoke("group-buy", "list").stdout
+    assert "1 group buy." in cora.invoke("group-buy", "list").stdout
     output = cora.invoke("group-buy", "show", group_buy).stdout
     assert "from anna, organized by bert" in output
     assert "Cold pressed." in output
@@ -44,7 +44,7 @@ def test_organizer_opens_inspects_and_closes(group: GroupBuyEnvironment, monkeyp
     output = bert.invoke(
         "group-buy", "open", "anna", "oil", "--title", "Oil", "--pieces", "12", "--price", "5.50"
     ).stdout
-    assert "Maximum price per piece: 12 more units are needed" in output.replace("5.50 EUR ", "")
+    assert "Maximum price per piece: 5.50 EUR. 12 more units are needed" in output
     assert bert.invoke("group-buy", "close", "olive").stdout == "Closed and ordered from anna.\n"
     assert "is already closed" in bert.run_failing("group-buy", "close", "olive")
     assert "Cancelled by the organizer" in bert.invoke("group-buy", "close", "oil", "--cancel").stdout

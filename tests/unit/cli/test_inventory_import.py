@@ -29,7 +29,7 @@ def test_invalid_row_aborts_the_import(member: NodeCli) -> None:
     assert "title" in errors[0]
     assert errors[1].startswith("row 4: ")
     assert "minus one" in errors[1]
-    assert "2 bad rows: nothing was changed" in errors[2]
+    assert "2 invalid rows: nothing was changed" in errors[2]
     assert member.list_skus() == ["A1", "B2"]
     assert member.run_json("status")["own_head"] == before
 
@@ -47,7 +47,7 @@ def test_keep_going_imports_valid_rows(member: NodeCli) -> None:
     result = member.invoke("stock", "import", member.write_file(INVALID_CSV), "--keep-going")
     assert result.exit_code == 0
     assert result.stderr.startswith("row 3: ")
-    assert result.stdout == "2 articles imported, 2 bad rows skipped.\n"
+    assert result.stdout == "2 products imported, 2 invalid rows skipped.\n"
     assert member.list_skus() == ["A1", "D4"]
 
 
@@ -66,9 +66,9 @@ def test_dry_run_changes_nothing(member: NodeCli) -> None:
         "new  A1   Bread  4.20 EUR     12",
         "new  B2   Flour  1.10 EUR    2.5",
         "2 new, 0 changed, 0 not in the file, 0 unchanged. Products not in the file are kept.",
-        "2 articles would be imported.",
+        "2 products would be imported.",
     ]
-    assert "2 bad rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV), "--dry-run")
+    assert "2 invalid rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV), "--dry-run")
     assert member.invoke("stock", "import", member.write_file(INVALID_CSV), "--dry-run", "--keep-going").exit_code == 0
     assert member.list_skus() == []
 
@@ -116,15 +116,17 @@ def test_import_replaces_matching_skus_and_keeps_others(member: NodeCli) -> None
 
 def test_file_with_only_invalid_rows(member: NodeCli) -> None:
     path = member.write_file(CSV_HEADER + "A1,,4.20,EUR,12\n")
-    assert "1 bad row: nothing was changed" in member.run_failing("stock", "import", path)
-    assert member.invoke("stock", "import", path, "--keep-going").stdout == "0 articles imported, 1 bad row skipped.\n"
+    assert "1 invalid row: nothing was changed" in member.run_failing("stock", "import", path)
+    assert (
+        member.invoke("stock", "import", path, "--keep-going").stdout == "0 products imported, 1 invalid row skipped.\n"
+    )
 
 
 def test_error_list_is_truncated(member: NodeCli) -> None:
     path = member.write_file(CSV_HEADER + "".join(f"A{number},,1,EUR,1\n" for number in range(150)))
     result = member.invoke("stock", "import", path)
     assert result.stderr.count("row ") == import_pipeline.MAX_REPORTED_BAD_ROWS
-    assert "... and 50 more bad rows." in result.stderr
+    assert "... and 50 more invalid rows." in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -203,7 +205,7 @@ def test_export_import_round_trip_changes_nothing(member: NodeCli, extension: st
     before = member.run_json("status")["own_head"]
     file = member.work_dir / f"all.{extension}"
     written = member.invoke("stock", "export", str(file)).stdout
-    assert written == f"{len(member.list_skus())} articles written to {file}.\n"
+    assert written == f"{len(member.list_skus())} products written to {file}.\n"
     differences = member.run_json("stock", "import", str(file), "--dry-run")
     assert (differences["new"], differences["changed"], differences["missing"], differences["bad"]) == (0, 0, 0, 0)
     assert differences["same"] == len(member.list_skus()) > 50
@@ -225,8 +227,8 @@ def test_column_mapping_is_suggested_corrected_and_saved(member: NodeCli) -> Non
     result = member.invoke("stock", "import", str(POS_EXPORT), "--map", stdin=answers)
     assert result.exit_code == 0, result.stderr
     assert "VK brutto         price" in result.stdout
-    assert "'color' is not a known field" in result.stderr
-    assert result.stdout.endswith("3 articles imported.\n")
+    assert "'color' is not a valid field" in result.stderr
+    assert result.stdout.endswith("3 products imported.\n")
     assert member.list_skus() == ["4711", "4712", "4713"]
     second_file = member.write_file("Nr;Warenbezeichnung;VK brutto;Strichcode;Best.;WGr\n4714;Salz;1,20;;7;x\n")
     assert member.invoke("stock", "import", second_file).exit_code == 0

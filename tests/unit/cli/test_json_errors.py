@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import errno
 import json
-from pathlib import Path
+import os
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -41,8 +43,10 @@ def test_usage_error_keeps_exit_code_2(node: NodeCli, args: tuple[str, ...]) -> 
     assert read_error(node, *args, exit_code=2)["code"] == "usage"
 
 
-def test_system_error_has_a_code(node: NodeCli, tmp_path: Path) -> None:
-    assert read_error(node, "stock", "export", str(tmp_path / "missing" / "stock.csv"))["code"] == "system"
+@pytest.mark.parametrize(("number", "code"), [(errno.EIO, "system"), (errno.ENOSPC, "no_space")])
+def test_system_error_has_a_code(node: NodeCli, monkeypatch: pytest.MonkeyPatch, number: int, code: str) -> None:
+    monkeypatch.setattr("coopnode.cli.context.connect", Mock(side_effect=OSError(number, os.strerror(number))))
+    assert read_error(node, "stock", "list")["code"] == code
 
 
 def test_json_after_double_dash_is_an_argument(node: NodeCli) -> None:

@@ -122,7 +122,7 @@ def test_stock_add_parses_values_like_an_import(member: NodeCli) -> None:
     assert "negative" in member.run_failing("stock", "add", "K2", "Dates", "--price", "-3")
     assert "check digit" in member.run_failing("stock", "add", "K2", "Dates", "--gtin", "4006381333932")
     assert "unit" in member.run_failing("stock", "add", "K2", "Dates", "--unit", "bushel")
-    assert "sku" in member.run_failing("stock", "add", "x" * 65, "Dates")
+    assert "not a valid SKU" in member.run_failing("stock", "add", "x" * 65, "Dates")
     assert "title" in member.run_failing("stock", "add", "K2", "x" * 16_384)
     assert member.list_skus() == ["K1", "R1"]
 
@@ -186,7 +186,7 @@ def test_profile_status_takeover_publish(member: NodeCli) -> None:
     assert (profile["name"], profile["languages"]) == ("Mill", ["de", "en"])
     for place in ("somewhere", "1", "1,2,3", "1e999,1", "100,0"):
         member.run_failing("profile", "set", "--place", place)
-    for command in ("takeover", "publish --force", "status", "coop show"):
+    for command in ("takeover", "publish --anyway", "status", "coop show"):
         assert member.invoke(*command.split()).exit_code == 0
         assert member.run_json(*command.split())
     assert member.invoke("publish").exit_code == 2
@@ -215,10 +215,10 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
 
 def test_encrypted_keys_require_the_passphrase(member: NodeCli) -> None:
     assert member.invoke("init", "--passphrase", stdin="horse\nhorse\n").exit_code == 0
-    assert "sealed" in member.run_failing("coop", "create", "Valley")
+    assert "keys are encrypted" in member.run_failing("coop", "create", "Valley")
     assert "wrong" in member.run_failing("coop", "create", "Valley", COOPNODE_PASSPHRASE="cow")
     assert member.invoke("coop", "create", "Valley", COOPNODE_PASSPHRASE="horse").exit_code == 0
-    assert "sealed" in member.run_failing("status")
+    assert "keys are encrypted" in member.run_failing("status")
     assert member.invoke("key", "rotate", COOPNODE_PASSPHRASE="horse").exit_code == 0
     assert "wrong" in member.run_failing("key", "rotate", COOPNODE_PASSPHRASE="cow")
     assert member.run_json("status", COOPNODE_PASSPHRASE="horse")["coop"] == "Valley"

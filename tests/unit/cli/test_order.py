@@ -96,7 +96,7 @@ def test_buyer_requests_confirms_and_disputes_an_order(market: OrderEnvironment)
     for args in (
         ("receive",),
         ("dispute", "It is open."),
-        ("return", "--line", "flour=1", "--reason", "Open"),
+        ("return", "--line", "flour=1", "--why", "Open"),
     ):
         assert bert.invoke("order", args[0], "2027-00001", *args[1:]).exit_code == 0
     details = bert.run_json("order", "show", "2027-00001")
@@ -126,7 +126,7 @@ def test_orders_are_exported_as_csv(market: OrderEnvironment) -> None:
     market.buy(("salt", 1))
     anna = open_offline_cli(market, "anna")
     file = market.net.path / "orders.csv"
-    assert anna.invoke("order", "export", str(file)).stdout.startswith("2 orders in ")
+    assert anna.invoke("order", "export", str(file)).stdout.startswith("Exported 2 orders to ")
     with file.open(encoding="utf-8-sig", newline="") as table:
         rows = list(csv.DictReader(table))
     assert {(row["sku"], row["packs"], row["amount"]) for row in rows} == {

@@ -17,7 +17,7 @@ def test_low_stock_becomes_a_shopping_list(tmp_path: Path) -> None:
     assert "reorder: 25 kg rye flour" in member.invoke("reorder", "set", "RYE", "5", "--buy", "25 kg rye flour").stdout
     assert f"reorder: 24 x {GTIN}" in member.invoke("reorder", "set", "PEN", "5.5", "--quantity", "24").stdout
     assert member.invoke("reorder", "set", "OAT", "0").exit_code == 0
-    assert "0 of 3 articles to reorder." in member.invoke("reorder", "list").stdout
+    assert "0 of 3 products to reorder." in member.invoke("reorder", "list").stdout
     assert member.run_json("reorder", "list")["list"] == ""
     for sku in ("RYE", "PEN"):
         assert member.invoke("stock", "set", sku, "5").exit_code == 0
@@ -37,6 +37,6 @@ def test_invalid_input_is_reported(tmp_path: Path) -> None:
     assert member.invoke("stock", "add", "RYE", "Rye").exit_code == 0
     assert "is not a number" in member.run_failing("reorder", "set", "RYE", "few")
     assert "not a valid shopping list line" in member.run_failing("reorder", "set", "RYE", "5", "--buy", "...")
-    assert "from 1 to 1,000,000" in member.run_failing("reorder", "set", "RYE", "5", "--quantity", "1000001")
+    assert "between 1 and 1,000,000" in member.run_failing("reorder", "set", "RYE", "5", "--quantity", "1000001")
     assert "Enter a title" in member.run_failing("stock", "add", "PEN")
     assert "No node is running" in member.run_failing("stock", "add", "PEN", "--gtin", GTIN)

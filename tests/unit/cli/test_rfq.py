@@ -19,11 +19,11 @@ def test_request_is_posted_updated_and_withdrawn(tmp_path: Path) -> None:
         ("Rye", "300\u00a0kg"),
         ("plough", "1 piece"),
     ]
-    assert "2 things wanted." in member.invoke("rfq", "list").stdout
+    assert "2 requests." in member.invoke("rfq", "list").stdout
     assert member.invoke("rfq", "remove", "rye").exit_code == 0
     assert "You have no request for 'rye'" in member.run_failing("rfq", "remove", "rye")
     assert member.invoke("rfq", "remove", requests[1]["key"]).exit_code == 0
-    assert "0 things wanted." in member.invoke("rfq", "list").stdout
+    assert "0 requests." in member.invoke("rfq", "list").stdout
     assert "such as: 200 kg rye" in member.run_failing("rfq", "add", "...")
 
 
@@ -43,7 +43,7 @@ def test_requests_have_a_purpose_and_help_is_listed_separately(tmp_path: Path) -
 
 def test_responses_are_listed_and_unknown_members_rejected(tmp_path: Path) -> None:
     member = NodeCli(tmp_path).init_node()
-    assert "0 answers to your requests." in member.invoke("rfq", "responses").stdout
+    assert "0 responses to your requests." in member.invoke("rfq", "responses").stdout
     assert member.run_json("rfq", "responses") == {"answers": [], "given": []}
     assert "No member is named 'bakery'" in member.run_failing("rfq", "respond", "bakery", "rye", "--text", "Here")
     assert "No member is named 'solar'" in member.run_failing("rfq", "meet", "solar")

@@ -64,7 +64,7 @@ def test_buyer_uses_every_room_command(house: RoomEnvironment) -> None:
 
     output = run_room_command("scenario", "Panels", "--row", "panels = 20 | 25 | 30", "--row", "a = panels*2")
     assert re.search(r"panels +20 +25 +30\na +40 +50 +60 +panels\*2", output), "rows keep their order"
-    assert "Chosen. Scenario" in run_room_command("choose", "panels", "--reason", "cheap")
+    assert "Chosen. Scenario" in run_room_command("choose", "panels", "--why", "cheap")
     task = extract_key(run_room_command("task", "Repair the roof", "--who", "bakery", "--due", "2027-01-20"))
     assert "Task " in run_room_command(
         "task", "Mount", "--after", task, "--milestone", "--needs", "25 panels", "--needs", "cable"
@@ -112,7 +112,7 @@ def test_seller_responds_to_pending_items(house: RoomEnvironment) -> None:
     assert "Action needed: approve or decline the goal and measures" in solar.invoke("room", "show", "energy").stdout
     assert "missing: solar" in solar.invoke("room", "show", "energy").stdout
     assert "Enter a reason for declining" in solar.run_failing("room", "take", "energy", "ready", "--no")
-    assert "Promise declined" in solar.invoke("room", "take", "energy", "ready", "--no", "--reason", "Ill").stdout
+    assert "Promise declined" in solar.invoke("room", "take", "energy", "ready", "--no", "--why", "Ill").stdout
     assert "declined: Ill" in solar.invoke("room", "show", "energy").stdout
     assert "Proposal declined" in solar.invoke("room", "decline", "energy", "Too late in the year").stdout
     assert (
@@ -121,7 +121,7 @@ def test_seller_responds_to_pending_items(house: RoomEnvironment) -> None:
     )
     assert "already been proposed" in solar.run_failing("room", "propose", "energy")
     assert "only the buyer can invite" in solar.run_failing("room", "invite", "energy", "solange")
-    assert "You have left Energy" in solar.invoke("room", "leave", "energy", "--reason", "Ill").stdout
+    assert "You have left Energy" in solar.invoke("room", "leave", "energy", "--why", "Ill").stdout
     assert "no longer in this room" in solar.run_failing("room", "comment", "energy", "One more word")
     assert "You are no longer in this room" in solar.invoke("room", "show", "energy").stdout
     assert solar.invoke("room", "forget", "energy").exit_code == 0
@@ -223,7 +223,7 @@ def test_exact_title_wins_over_prefix_match(sole_member: NodeCli) -> None:
 def test_proposal_keeps_omitted_fields(sole_member: NodeCli) -> None:
     assert (
         "Everyone has signed"
-        in sole_member.invoke("room", "propose", "energy", "--problem", "", "--reason", "Solved").stdout
+        in sole_member.invoke("room", "propose", "energy", "--problem", "", "--why", "Solved").stdout
     )
     terms = sole_member.run_json("room", "show", "energy")["terms"]
     assert (terms["goal"], terms["problem"], terms["budget"]["text"]) == ("Halve it", "", "12000.00 EUR")

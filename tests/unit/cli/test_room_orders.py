@@ -30,8 +30,10 @@ def data_dir(tmp_path: Path) -> DataDirectory:
     )
     room_id = house.open_room("bakery", "solar")
     house.perform("bakery", room_id, "task", {"title": "Mount", "needs": "2 panels\n20 screws"})
-    shares = [SellerOrderDraft(house.net["solar"].member_id, (("panel", 1),), None)]
-    house.post.execute("bakery", checkout.check_out, link=ACCESS_TOKEN, shares=shares, person={}, where={}, seat=0)
+    drafts = [SellerOrderDraft(house.net["solar"].member_id, (("panel", 1),), None)]
+    house.post.execute(
+        "bakery", checkout.check_out, access_token=ACCESS_TOKEN, drafts=drafts, customer={}, destination={}, seat=0
+    )
     directory = house.net["bakery"].context.data_dir
     assert house.net.run_operation("bakery", room_operations.list_rooms)["rooms"]
     house.net.close()
@@ -57,7 +59,7 @@ def test_room_provides_lists_orders_exports_and_calendar(data_dir: DataDirectory
     assert "## History" in (tmp_path / "room.md").read_text("utf-8")
     assert json.loads((tmp_path / "room.json").read_text("utf-8"))["whole"]["title"] == "Energy"
 
-    address = invoke_room(data_dir, "dates").stdout
+    address = invoke_room(data_dir, "calendar").stdout
     assert "/calendar/" in address
-    assert invoke_room(data_dir, "dates").stdout == address
-    assert json.loads(invoke_room(data_dir, "dates", "--renew", "--json").stdout)["url"] != address.strip()
+    assert invoke_room(data_dir, "calendar").stdout == address
+    assert json.loads(invoke_room(data_dir, "calendar", "--renew", "--json").stdout)["url"] != address.strip()

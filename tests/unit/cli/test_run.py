@@ -66,7 +66,7 @@ def test_stock_commands_use_the_running_node(member: NodeCli) -> None:
         assert member.invoke("stock", "set", "A1", "2.5").exit_code == 0
         assert member.run_json("stock", "list")["articles"][0]["quantity"] == "2.5"
         assert "Product 'Q9' is not in your inventory" in member.run_failing("stock", "set", "Q9", "1")
-        assert "2 bad rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV))
+        assert "2 invalid rows" in member.run_failing("stock", "import", member.write_file(INVALID_CSV))
         assert member.list_skus() == ["A1", "B2"]
         assert member.invoke("stock", "import", member.write_file(INVALID_CSV), "--keep-going").exit_code == 0
         assert member.invoke("stock", "remove", "D4").exit_code == 0
@@ -87,7 +87,7 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         assert member.invoke("stock", "import", member.write_file(VALID_CSV)).exit_code == 0
         assert member.run_json("key", "rotate")["epoch"] == EPOCHS_PER_KEY
         assert member.invoke("takeover").exit_code == 0
-        assert member.invoke("publish", "--force").exit_code == 0
+        assert member.invoke("publish", "--anyway").exit_code == 0
         assert "already" in member.run_failing("coop", "create", "Hill")
     assert (
         member.run_json("status")["own_head"]["epoch"] > EPOCHS_PER_KEY
@@ -99,7 +99,7 @@ def test_run_requires_passphrase_for_encrypted_keys(tmp_path: Path) -> None:
     member.invoke("init", "--port", "0", "--passphrase", COOPNODE_PASSPHRASE="horse")
     code, _, err = wait_for_exit(member.spawn("run"))
     assert code == 1
-    assert "sealed" in err
+    assert "keys are encrypted" in err
     wrong = {"COOPNODE_PASSPHRASE": "cow"}
     assert "wrong" in member.run_failing("run", **wrong)
 

@@ -56,7 +56,7 @@ def test_shipping_methods_are_added_updated_and_removed(member: NodeCli) -> None
     ("options", "message"),
     [
         (("--fee", "dear"), "dear"),
-        (("--fee", "3", "--days", "soon"), "write 2, or 1-3"),
+        (("--fee", "3", "--days", "soon"), "use 2 or 1-3"),
         (("--fee", "3", "--country", "Germany"), "countries"),
     ],
 )

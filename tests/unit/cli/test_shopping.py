@@ -19,7 +19,7 @@ def member(tmp_path: Path) -> NodeCli:
 def test_lists_and_preferences_are_saved(member: NodeCli) -> None:
     file = member.write_file("2 kg flour\nsoap\n", "list.txt")
     assert "No saved lists" in member.invoke("shopping-list", "show").stdout
-    assert member.invoke("shopping-list", "add", "Saturday", file).stdout == "'Saturday' has 2 things.\n"
+    assert member.invoke("shopping-list", "add", "Saturday", file).stdout == "'Saturday' has 2 items.\n"
     assert [saved_list["name"] for saved_list in member.run_json("shopping-list", "show")["lists"]] == ["Saturday"]
     assert member.run_json("shopping-list", "show", "Saturday")["lines"] == ["2 kg flour", "soap"]
     assert member.run_json("shopping-list", "choose", "2 kg Flour", "--only", "5")["words"] == "flour"
@@ -57,7 +57,7 @@ def test_matching_and_planning_exclude_own_products(miller: NodeCli) -> None:
             lambda: member.run_json("shopping-list", "match", file)["found"] == 2
         )  # Wait for indexing to finish.
         output = member.invoke("shopping-list", "match", file).stdout
-        assert "2 of 3 things found." in output
+        assert "2 of 3 items found." in output
         assert "3.40 EUR" in output, "expected the corner shop's price, not the mill's own 3.20"
         assert "The Mill" not in output
         products = member.run_json("shopping-list", "match", file)["lines"][0]["things"]

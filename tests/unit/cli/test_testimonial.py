@@ -48,12 +48,12 @@ def test_buyer_writes_testimonial_and_seller_publishes_it(house: RoomEnvironment
     output = invoke_as(house, "bakery", "room", "testimonial", "Energy", "solar", "--text", "Quick").stdout
     assert output == "solar can now publish: 'Halve the energy bill' not reached, 1.5 h of help\n"
     listed = invoke_as(house, "solar", "testimonial", "list").stdout
-    assert ("only you" in listed, "1 reference for solar." in listed) == (True, True)
+    assert ("only you" in listed, "1 testimonial for solar." in listed) == (True, True)
     key = json.loads(invoke_as(house, "solar", "testimonial", "list", "--json").stdout)["references"][0]["key"]
-    assert "0 references" in invoke_as(house, "bakery", "testimonial", "list", "solar").stdout
+    assert "0 testimonials" in invoke_as(house, "bakery", "testimonial", "list", "solar").stdout
     assert "testimonial from bakery" in invoke_as(house, "solar", "testimonial", "publish", key[:5]).stdout
     assert "everybody" in invoke_as(house, "solar", "testimonial", "list").stdout
-    assert "1 reference for solar." in invoke_as(house, "bakery", "testimonial", "list", "solar").stdout
+    assert "1 testimonial for solar." in invoke_as(house, "bakery", "testimonial", "list", "solar").stdout
     assert f"Testimonial {key} is now hidden" in invoke_as(house, "solar", "testimonial", "hide", key[:5]).stdout
     republished = json.loads(invoke_as(house, "solar", "testimonial", "publish", key, "--json").stdout)
     assert republished["reference"]["key"] == key

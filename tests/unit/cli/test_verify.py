@@ -56,7 +56,7 @@ def test_membership_and_non_membership_proofs(coop_net: InMemoryCoop) -> None:
     assert right.exit_code == 0, right.output
     assert f"{bert.hex()[:12]} is a member in good standing since" in right.output
     assert "of North, signed" in right.output
-    assert "right co-op?" not in right.output
+    assert "confirm that this is the right co-op" not in right.output
     wrong = run_verify(save_state_proof(coop_net, b"member/" + nobody), "--coop", get_coop_id(coop_net))
     assert (wrong.exit_code, "has never been a member" in wrong.output) == (1, True)
 
@@ -136,7 +136,11 @@ def test_forged_testimonial_is_rejected(coop_net: InMemoryCoop) -> None:
 
 def test_missing_coop_id_prints_a_warning(coop_net: InMemoryCoop) -> None:
     result = run_verify(save_state_proof(coop_net, b"policy/fee_bp"))
-    assert (result.exit_code, "right co-op?" in result.output, get_coop_id(coop_net) in result.output) == (
+    assert (
+        result.exit_code,
+        "confirm that this is the right co-op" in result.output,
+        get_coop_id(coop_net) in result.output,
+    ) == (
         0,
         True,
         True,

@@ -30,8 +30,8 @@ def test_full_voting_cycle(net: InMemoryCoop, members: dict[str, NetworkCliRunne
     poll = open_poll(net, anna, "Open on Mondays?", "--text", "One\nTwo", closes="10s")
     assert anna.run_ok("vote", "list").splitlines()[1].split()[:2] == ["*", poll]
     assert f"coopnode vote cast {poll}" in bert.invoke("vote", "remind").stdout
-    bert.run_ok("vote", "cast", poll, "no", "--reason", "Tired")
-    output = bert.run_ok("vote", "cast", poll, "yes", "--reason", "Rested")
+    bert.run_ok("vote", "cast", poll, "no", "--why", "Tired")
+    output = bert.run_ok("vote", "cast", poll, "yes", "--why", "Rested")
     assert output.startswith("Your ballot on 'Open on Mondays?': yes.\nYour ballot is recorded but not yet counted.")
     carl.run_ok("vote", "cast", poll, "abstain")
     dora.run_ok("vote", "comment", poll, "Who has the key?")
@@ -155,7 +155,7 @@ def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRu
         (("--to", "Garage"), "--to requires --spend"),
         (("--candidate", "bert"), "--candidate requires --elect"),
         (("--elect", "board"), "add --candidate"),
-        (("--suspend", "bert"), "add --for"),
+        (("--suspend", "bert"), "such as --for"),
         (("--set", "fee"), "NAME=VALUE"),
         (
             ("--set", "fee=5%"),
@@ -163,12 +163,12 @@ def test_expulsion_and_appeal(net: InMemoryCoop, members: dict[str, NetworkCliRu
         ),
         (("--set", "fee=much"), "is not a percentage"),
         (("--median", "admission"), "is not a numeric parameter"),
-        (("--spend", "500", "EUR"), "add --to"),
+        (("--spend", "500", "EUR"), "such as --to"),
         (("--spend", "much", "EUR", "--to", "Garage"), "Invalid amount"),
         (("--spend", "5", "Euros", "--to", "Garage"), "three-letter currency code"),
         (("--rule", "expulsion"), "--rule requires at least one of"),
         (("--admit", "Zorro"), "coop applications"),
-        (("--closes", "soon"), "write 20s"),
+        (("--closes", "soon"), "use 20s"),
         (("--option", "Tree", "--method", "star", "--seats", "2"), "seats"),
     ],
 )
@@ -210,7 +210,7 @@ def test_reminder_is_silent_without_pending_polls(net: InMemoryCoop, members: di
     assert "Last chance to vote" in bert.run_ok("vote", "remind", "--ics", "-")
     path = anna.work_dir / "votes.ics"
     assert "1 vote" in anna.invoke("vote", "remind", "--ics", str(path)).stderr
-    assert b"SUMMARY:Vote closes: Open on Mondays?\r\n" in path.read_bytes()
+    assert b"SUMMARY:Voting closes: Open on Mondays?\r\n" in path.read_bytes()
 
 
 def test_unknown_proposal_and_invalid_title_are_reported(members: dict[str, NetworkCliRunner]) -> None:
