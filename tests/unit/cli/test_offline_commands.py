@@ -216,11 +216,11 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
 def test_encrypted_keys_require_the_passphrase(member: NodeCli) -> None:
     assert member.invoke("init", "--passphrase", stdin="horse\nhorse\n").exit_code == 0
     assert "keys are encrypted" in member.run_failing("coop", "create", "Valley")
-    assert "wrong" in member.run_failing("coop", "create", "Valley", COOPNODE_PASSPHRASE="cow")
+    assert "Wrong passphrase" in member.run_failing("coop", "create", "Valley", COOPNODE_PASSPHRASE="cow")
     assert member.invoke("coop", "create", "Valley", COOPNODE_PASSPHRASE="horse").exit_code == 0
     assert "keys are encrypted" in member.run_failing("status")
     assert member.invoke("key", "rotate", COOPNODE_PASSPHRASE="horse").exit_code == 0
-    assert "wrong" in member.run_failing("key", "rotate", COOPNODE_PASSPHRASE="cow")
+    assert "Wrong passphrase" in member.run_failing("key", "rotate", COOPNODE_PASSPHRASE="cow")
     assert member.run_json("status", COOPNODE_PASSPHRASE="horse")["coop"] == "Valley"
     assert "empty" in NodeCli(member.work_dir / "other").run_failing("init", "--passphrase", COOPNODE_PASSPHRASE="")
 

@@ -101,7 +101,7 @@ def test_run_requires_passphrase_for_encrypted_keys(tmp_path: Path) -> None:
     assert code == 1
     assert "keys are encrypted" in err
     wrong = {"COOPNODE_PASSPHRASE": "cow"}
-    assert "wrong" in member.run_failing("run", **wrong)
+    assert "Wrong passphrase" in member.run_failing("run", **wrong)
 
 
 def test_data_directory_is_usable_after_a_kill(member: NodeCli) -> None:

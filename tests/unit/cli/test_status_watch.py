@@ -48,6 +48,10 @@ class FakeClient:
             raise KeyboardInterrupt
         return self._responses.pop(0)
 
+    def execute(self, request: object) -> Any:
+        """Fail; the display uses no typed operations."""
+        raise AssertionError(request)
+
     def close(self) -> None:
         """Do nothing; the client holds no resources."""
 
