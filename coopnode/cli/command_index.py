@@ -38,7 +38,7 @@ TOPICS = {
     "Selling": {
         "stock": CommandEntry("inventory:inventory", "Manage your products and stock levels."),
         "feed": CommandEntry("feed:feed", "Sync your products from a file, URL or web shop."),
-        "order": CommandEntry("order_actions:order", "Manage your sales and purchases."),
+        "order": CommandEntry("order:order", "Manage your sales and purchases."),
         "shipping": CommandEntry("shipping:shipping", "Manage shipping methods and rates."),
         "pickup-route": CommandEntry("pickup_route:pickup_route", "Offer consolidated delivery from several sellers."),
         "discount": CommandEntry("discount:discount", "Manage member discounts, which guests never see."),

@@ -190,3 +190,21 @@ def test_help_imports_only_click() -> None:
     )
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert result.stdout.splitlines()[-1] == "['click', 'coopnode']"
+
+
+def test_each_group_is_complete_when_loaded_alone() -> None:
+    """A subcommand must not depend on another top-level command's module having been imported."""
+    script = (
+        "import sys\n"
+        "from coopnode.cli import main\n"
+        "def load(name):\n"
+        "    for module in [module for module in sys.modules if module.startswith('coopnode.cli.commands')]:\n"
+        "        del sys.modules[module]\n"
+        "    group = main.commands[name]\n"
+        "    alone = set(getattr(group, 'commands', ()))\n"
+        "    list(main.commands.values())\n"
+        "    return set(getattr(group, 'commands', ())) - alone\n"
+        "print([missing for name in main.commands if (missing := load(name))])"
+    )
+    result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    assert result.stdout.strip() == "[]"
