@@ -32,7 +32,7 @@ _LONG_RUNNING_OPERATIONS = frozenset(
             "feed.accept",
             "feed.sold",
         ),
-        *("backup.copy", "coop.join", "list.plan", "minutes.read", "minutes.verify"),
+        *("backup.copy", "coop.join", "shopping_list.plan", "minutes.read", "minutes.verify"),
     }
 )
 """Operations that have no timeout."""

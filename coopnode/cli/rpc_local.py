@@ -26,7 +26,18 @@ from coopnode.storage import Transaction
 _NOT_RUNNING_MESSAGE = "No node is running in {folder}. Start it with `coopnode run`."
 
 _ONLINE_OPERATIONS = frozenset(
-    {"list.match", "list.plan", "login", "notify", "peers", "restart", "stock.known", "stop", "sync.begin", "sync.show"}
+    {
+        "shopping_list.match",
+        "shopping_list.plan",
+        "login",
+        "notify",
+        "peers",
+        "restart",
+        "stock.known",
+        "stop",
+        "sync.begin",
+        "sync.show",
+    }
 )
 """Operations that require a running node."""
 

@@ -90,14 +90,14 @@ def open_room(
 
 
 def perform_room_action(
-    tx: Transaction, context: NodeContext, *, room: str, act: str, said: ActionInput, seat: int = MEMBER_SEAT
+    tx: Transaction, context: NodeContext, *, room: str, act: str, data: ActionInput, seat: int = MEMBER_SEAT
 ) -> tuple[Json, PostCommit]:
     """Run a named action with its raw input fields.
 
     Return the room and the `key` of the affected item.
     """
     mailbox = MessageBox(tx, context)
-    loaded, changes = _apply_action(mailbox, service.resolve_room(tx, context, room, seat), act, said, seat)
+    loaded, changes = _apply_action(mailbox, service.resolve_room(tx, context, room, seat), act, data, seat)
     key = next((change["key"].hex() for change in reversed(changes) if "key" in change), None)
     return {**build_room_response(tx, context, loaded, seat), "key": key}, mailbox.post_commit
 

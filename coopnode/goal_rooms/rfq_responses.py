@@ -426,8 +426,8 @@ HANDLERS = {
 
 
 OPERATIONS = (
-    RpcOperation("wanted.answer", respond_to_rfq),
-    RpcOperation("wanted.answers", list_rfq_responses, is_read_only=True),
-    RpcOperation("wanted.meet", open_room_from_responses),
-    RpcOperation("wanted.ask", send_private_rfq),
+    RpcOperation("rfq.answer", respond_to_rfq),
+    RpcOperation("rfq.answers", list_rfq_responses, is_read_only=True),
+    RpcOperation("rfq.meet", open_room_from_responses),
+    RpcOperation("rfq.ask", send_private_rfq),
 )

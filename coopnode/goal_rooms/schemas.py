@@ -40,7 +40,7 @@ class RoomActionRequest(ApiRequest, frozen=True, kw_only=True):
     """An action in a goal room."""
 
     act: Annotated[str, Meta(min_length=1, max_length=32, description="Action name, such as `say`, `agree` or `task`.")]
-    said: Annotated[FormFields, describe_field("The action's fields, as they would be entered in a form.")] = field(
+    data: Annotated[FormFields, describe_field("The action's fields, as they would be entered in a form.")] = field(
         default_factory=dict
     )
 

@@ -359,7 +359,7 @@ def _add_received(
 
 OPERATIONS = (
     RpcOperation("room.vouch", write_testimonial),
-    RpcOperation("reference.list", list_testimonials, is_read_only=True),
-    RpcOperation("reference.publish", publish_testimonial),
-    RpcOperation("reference.hide", hide_testimonial),
+    RpcOperation("testimonial.list", list_testimonials, is_read_only=True),
+    RpcOperation("testimonial.publish", publish_testimonial),
+    RpcOperation("testimonial.hide", hide_testimonial),
 )

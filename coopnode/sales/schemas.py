@@ -245,7 +245,7 @@ class OrderLineSchema(ApiResponse, frozen=True, kw_only=True):
     each: PriceSchema
     amount: PriceSchema
     accepted: int
-    called_off: int
+    canceled: int
     packed: Annotated[int, describe_field("Quantity in shipments.")]
     received: int
     returning: int
@@ -339,6 +339,6 @@ class OrderEventRequest(ApiRequest, frozen=True, kw_only=True):
 
     order: OrderId
     step: Literal["order", "cancel", "receive", "return", "dispute", "settle", "pay", "say"]
-    said: Annotated[dict[str, Any], describe_field("The event's fields, as defined in protocol/spec/orders.md.")] = (
+    data: Annotated[dict[str, Any], describe_field("The event's fields, as defined in protocol/spec/orders.md.")] = (
         field(default_factory=dict)
     )

@@ -98,8 +98,8 @@ def _list_not_found(name: str) -> NotFoundError:
 
 
 OPERATIONS = (
-    RpcOperation("list.keep", save_shopping_list),
-    RpcOperation("list.remove", remove_shopping_list),
-    RpcOperation("list.show", show_shopping_lists, is_read_only=True),
-    RpcOperation("list.choose", set_product_preference),
+    RpcOperation("shopping_list.keep", save_shopping_list),
+    RpcOperation("shopping_list.remove", remove_shopping_list),
+    RpcOperation("shopping_list.show", show_shopping_lists, is_read_only=True),
+    RpcOperation("shopping_list.choose", set_product_preference),
 )

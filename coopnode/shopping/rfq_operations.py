@@ -86,7 +86,7 @@ def list_rfqs(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
 
 
 OPERATIONS = (
-    RpcOperation("wanted.add", add_rfq),
-    RpcOperation("wanted.remove", remove_rfq),
-    RpcOperation("wanted.list", list_rfqs, is_read_only=True),
+    RpcOperation("rfq.add", add_rfq),
+    RpcOperation("rfq.remove", remove_rfq),
+    RpcOperation("rfq.list", list_rfqs, is_read_only=True),
 )

@@ -76,8 +76,8 @@ class ControlServer:
         self._manual_sync: OnDemandSync | None = None
         self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {
             "search": self._search,
-            "list.match": self._match_shopping_list,
-            "list.plan": self._plan_shopping_trip,
+            "shopping_list.match": self._match_shopping_list,
+            "shopping_list.plan": self._plan_shopping_trip,
             "peers": self._list_peers,
             "status": self._get_status,
             "coop.join": self._join_coop,

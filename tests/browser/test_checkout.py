@@ -85,10 +85,10 @@ async def shipping_network(tmp_path: Path) -> AsyncIterator[ShopNetwork]:
     coop = create_default_coop(tmp_path)
     for shop in coop.shops:
         shop.run_operation(
-            shipping_operations.set_shipping_method, way="Parcel", said={"fee_minor": 590, "currency": "EUR"}
+            shipping_operations.set_shipping_method, way="Parcel", data={"fee_minor": 590, "currency": "EUR"}
         )
     terms = {"fee_minor": 200, "per_stop_minor": 50, "currency": "EUR"}
-    coop.shops[0].run_operation(pickup_operations.set_pickup_route, name="Cargo bike", said=terms)
+    coop.shops[0].run_operation(pickup_operations.set_pickup_route, name="Cargo bike", data=terms)
     coop.sync()
     network = ShopNetwork(coop)
     await network.start(0, 1, 2)
@@ -144,10 +144,10 @@ async def test_guest_orders_from_three_shops_at_once(browser: Browser, shops: li
     (order_row,) = (await corner.perform(order_operations.list_orders))["orders"]
     assert (order_row["total"]["minor"], order_row["person"], order_row["for_guest"]) == (534, "Gil Guest", True)
     await corner.perform(
-        invoice_operations.update_invoice_settings, said={"automatic": True, "iban": "DE89 3704 0044 0532 0130 00"}
+        invoice_operations.update_invoice_settings, data={"automatic": True, "iban": "DE89 3704 0044 0532 0130 00"}
     )
     fields = {"state": "ready", "where": "At the till"}
-    await corner.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", said=fields)
+    await corner.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", data=fields)
     await wait_until(lambda: _has_invoice(mill, bytes.fromhex(order_row["thread"])))
     await page.get_by_role("link", name="Refresh").click()
     tomatoes = page.get_by_role("region", name="Corner Shop")
@@ -223,7 +223,7 @@ async def test_consolidated_order_waits_for_offline_shop(browser: Browser, shipp
     hardware = shipping_network.nodes[1]
     (order_row,) = (await hardware.perform(order_operations.list_orders))["orders"]
     fields = {"state": "ready", "lines": [[0, 1]]}
-    await hardware.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", said=fields)
+    await hardware.perform(order_operations.submit_order_event, order=order_row["thread"], step="parcel", data=fields)
     await refresh_until_shown(page, re.compile("Shipment 1: ready for pickup"), 1)
     await expect(page.get_by_text("accepted", exact=True)).to_have_count(4)  # one of the two boxes has not shipped yet
     await context.close()
@@ -236,7 +236,7 @@ async def refresh_until_shown(page: Page, text: re.Pattern[str], times: int) -> 
             await page.get_by_role("link", name="Refresh").click()
 
 
-@pytest.mark.parametrize("size", ["phone", "desk", "dark"])
+@pytest.mark.parametrize("size", ["phone", "desktop", "dark"])
 async def test_cart_and_order_pages_are_accessible(browser: Browser, shops: list[RunningNode], size: str) -> None:
     viewport, scheme = VIEWPORTS[size]
     context = await browser.new_context(viewport=viewport, color_scheme=scheme)

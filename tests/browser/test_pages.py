@@ -32,7 +32,7 @@ from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, runni
 SCREENSHOT_DIR = Path(__file__).resolve().parents[2] / "build" / "pages"
 VIEWPORTS: dict[str, tuple[ViewportSize, Any]] = {
     "phone": ({"width": 390, "height": 844}, "light"),
-    "desk": ({"width": 1200, "height": 900}, "light"),
+    "desktop": ({"width": 1200, "height": 900}, "light"),
     "dark": ({"width": 1200, "height": 900}, "dark"),
 }
 MAX_PAGE_BYTES = 100_000
@@ -254,7 +254,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-order": f"/admin/orders/{order}",
         "own-pick": "/admin/orders/pick",
         "own-replies": "/admin/orders/replies",
-        "own-papers": "/admin/invoice-settings",
+        "admin-invoice-settings": "/admin/invoice-settings",
         "invoice": f"/admin/orders/{order}/invoice/{invoice}",
         "own-lists": "/admin/shopping-lists",
         "own-health": "/admin/health",
@@ -298,7 +298,7 @@ async def test_every_page_is_small_accessible_and_self_contained(
         assert 0 < sum(weight for _, weight in loaded) < MAX_PAGE_BYTES, name
         if await page.evaluate("document.documentElement.scrollWidth > innerWidth"):
             problems.append(f"{name}: wider than the screen")
-        if size == "desk":
+        if size == "desktop":
             continue  # the phone covers the light scheme and dark mode covers this width
         problems += [f"{name}: {violation}" for violation in await accessibility_violations(page)]
     await context.close()

@@ -55,7 +55,7 @@ async def test_guest_buys_licensed_products_from_two_sellers(browser: Browser, n
     curator, seller = await open_admin_page(context, corner), await open_admin_page(context, mill)
 
     # The hardware store licenses all members; the mill grants a license on request.
-    await hardware.perform(licenses.grant_license, said={"commission_bp": 2_000})
+    await hardware.perform(licenses.grant_license, data={"commission_bp": 2_000})
     await curator.goto(f"{corner.url}/admin/storefronts")
     await curator.get_by_label("Storefront name").fill("Good things")
     await curator.get_by_role("button", name="Create storefront").click()

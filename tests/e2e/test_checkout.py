@@ -35,10 +35,10 @@ def set_up_seller(shop: ShopProcess) -> None:
         listing = {"currency": "CHF", "tax_bp": 260, **product}
         shop.rpc("stock.add", sku=f"a{number}", listing=listing, quantity_milli=50_000)
     if goods:
-        shop.rpc("delivery.set", way="parcel", said={"fee_minor": 700, "currency": "CHF"})
+        shop.rpc("shipping.set", way="parcel", data={"fee_minor": 700, "currency": "CHF"})
     else:
         route = {"currency": "CHF", "fee_minor": 200, "per_stop_minor": 100, "per_km_minor": 50}
-        shop.rpc("tour.set", name="cargo bike", said=route)
+        shop.rpc("pickup_route.set", name="cargo bike", data=route)
 
 
 def list_sales(shop: ShopProcess) -> list[Any]:
@@ -93,8 +93,8 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
     assert sorted(pickup["member_name"] for pickup in delivery["pickups"]) == ["corner", "hardware", "mill"]
 
     order_id = list_sales(corner)[0]["thread"]
-    corner.rpc("order.do", order=order_id, step="parcel", said={"state": "ready", "lines": [[0, 4]]})
-    corner.rpc("order.do", order=order_id, step="parcel", said={"state": "ready"})
+    corner.rpc("order.do", order=order_id, step="parcel", data={"state": "ready", "lines": [[0, 4]]})
+    corner.rpc("order.do", order=order_id, step="parcel", data={"state": "ready"})
     corner.rpc("order.do", order=order_id, step="bill")
     tomatoes = page.get_by_role("region", name="corner")
     async with asyncio.timeout(60):

@@ -43,7 +43,7 @@ def get_order(shop: ShopProcess, order: str) -> Any:
 
 def wait_for_relays(shops: list[ShopProcess], number: int = 2) -> None:
     """Wait until every node has chosen its relays and all nodes have synced."""
-    wait_until(lambda: all(len(shop.rpc("mail.list")["relays"]) == number for shop in shops), "all to have relays")
+    wait_until(lambda: all(len(shop.rpc("outbox.list")["relays"]) == number for shop in shops), "all to have relays")
     wait_for_sync(shops)
 
 

@@ -92,7 +92,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     for seller, title, commission_bp in ((mill, "Flour", 1_000), (dairy, "Butter", 2_000)):
         listing = {"title": title, "price_minor": 10_000, "currency": "EUR", "tax_bp": 0}
         seller.rpc("stock.add", sku="a", listing=listing, quantity_milli=9_000)
-        seller.rpc("license.grant", members=[ids["corner"]], said={"commission_bp": commission_bp})
+        seller.rpc("license.grant", members=[ids["corner"]], data={"commission_bp": commission_bp})
     wait_for_relays(shops, 3)
     wait_for_sync(shops)
     for seller in (mill, dairy):

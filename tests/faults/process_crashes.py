@@ -119,4 +119,4 @@ def _find_missing(anna: ShopProcess, acknowledged: AcknowledgedWrites) -> list[s
 
 
 def _has_empty_outbox(shop: ShopProcess) -> bool:
-    return shop.rpc("mail.list")["total"] == 0  # type: ignore[no-any-return]
+    return shop.rpc("outbox.list")["total"] == 0  # type: ignore[no-any-return]

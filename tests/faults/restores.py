@@ -302,7 +302,7 @@ def create_scenario(folder: Path, seed: str) -> Iterator[RestoreScenario]:
                 name, inventory_operations.add_listing, sku="flour", listing=FLOUR, quantity_milli=5_000_000
             )
             net.run_operation(
-                name, shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 0, "currency": "EUR"}
+                name, shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
             )
         scenario.recovery_keys = {
             name: keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes(f"keys of {name}"))[1])

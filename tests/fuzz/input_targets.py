@@ -159,7 +159,7 @@ _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
     {"text": "eggs", "end": "46.9,7.4", "leave": "2027-03-14T09:30", "by": "bike", "stops": 3, "budget_minor": 5000},
     {"items": [_ITEM], "ways": {_MEMBER: "parcel"}, "country": "CH", "together": True},
     {"orders": [{"member": _MEMBER, "items": [{"sku": "FLOUR", "packs": 2}], "most": 700}], "person": _CUSTOMER},
-    {"order": "7" * 64, "step": "say", "said": {"text": "When do you come?"}},
+    {"order": "7" * 64, "step": "say", "data": {"text": "When do you come?"}},
     {
         "name": "Anna",
         "title": "Half the energy bill",
@@ -167,7 +167,7 @@ _REQUEST_BODIES: tuple[dict[str, Any], ...] = (
         "goal": {"title": "a"},
         "email": "a@b.example",
     },
-    {"act": "task", "said": {"title": "Measure", "hours": "2"}},
+    {"act": "task", "data": {"title": "Measure", "hours": "2"}},
 )
 _MEMBER_NAMES = json.dumps({"members": [{"member": _MEMBER, "name": "Anna"}] * 3}).encode()
 _REQUEST_TYPES = tuple(item.body_type for item in ENDPOINTS if item.body_type is not None)

@@ -42,7 +42,7 @@ def open_group_buy(state: CliContext, /, *, as_json: bool, **fields: Any) -> Non
 
     When it closes, your node places the order and distributes the shares.
     """
-    response = state.call("pool.open", **fields)
+    response = state.call("group_buy.open", **fields)
     if as_json:
         output.print_json(response)
         return
@@ -57,7 +57,7 @@ def open_group_buy(state: CliContext, /, *, as_json: bool, **fields: Any) -> Non
 @pass_state
 def list_group_buys(state: CliContext, *, as_json: bool) -> None:
     """List all group buys."""
-    response = state.call("pool.list")
+    response = state.call("group_buy.list")
     if as_json:
         output.print_json(response)
         return
@@ -91,7 +91,7 @@ def show_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
 
     The organizer also sees the participants.
     """
-    response = state.call("pool.show", pool=pool)
+    response = state.call("group_buy.show", pool=pool)
     if as_json:
         output.print_json(response)
         return
@@ -123,7 +123,7 @@ def join_group_buy(state: CliContext, pool: str, pieces: int, *, as_json: bool) 
 
     This is binding: your node orders automatically when the goods arrive.
     """
-    response = state.call("pool.join", pool=pool, pieces=pieces)
+    response = state.call("group_buy.join", pool=pool, pieces=pieces)
     if as_json:
         output.print_json(response)
     else:
@@ -137,7 +137,7 @@ def join_group_buy(state: CliContext, pool: str, pieces: int, *, as_json: bool) 
 @pass_state
 def leave_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
     """Leave GROUP_BUY, if it is open and allows it."""
-    response = state.call("pool.leave", pool=pool)
+    response = state.call("group_buy.leave", pool=pool)
     if as_json:
         output.print_json(response)
     else:
@@ -152,7 +152,7 @@ def leave_group_buy(state: CliContext, pool: str, *, as_json: bool) -> None:
 @pass_state
 def close_group_buy(state: CliContext, pool: str, *, off: bool, as_json: bool) -> None:
     """Close your GROUP_BUY early and place the order."""
-    response = state.call("pool.close", pool=pool, off=off)
+    response = state.call("group_buy.close", pool=pool, off=off)
     if as_json:
         output.print_json(response)
     else:

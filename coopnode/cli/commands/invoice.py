@@ -78,7 +78,8 @@ def set_invoice_settings(state: CliContext, /, *, as_json: bool, **options: Any)
     Omitted options stay unchanged; '' clears a value.
     """
     _print_settings(
-        state.call("papers.set", said={name: value for name, value in options.items() if value is not None}), as_json
+        state.call("invoice_settings.set", data={name: value for name, value in options.items() if value is not None}),
+        as_json,
     )
 
 
@@ -88,7 +89,7 @@ def set_invoice_settings(state: CliContext, /, *, as_json: bool, **options: Any)
 @pass_state
 def show_invoice_settings(state: CliContext, *, as_json: bool) -> None:
     """Show your invoice settings."""
-    _print_settings(state.call("papers.show"), as_json)
+    _print_settings(state.call("invoice_settings.show"), as_json)
 
 
 def _print_settings(response: dict[str, Any], as_json: bool) -> None:

@@ -155,7 +155,7 @@ def save_document(state: CliContext, name: str, kind: str, *, number: str, file:
 @pass_state
 def show_outbox(state: CliContext, *, as_json: bool) -> None:
     """Show undelivered messages, which are being retried."""
-    response = state.call("mail.list")
+    response = state.call("outbox.list")
     if as_json:
         output.print_json(response)
         return
@@ -255,7 +255,7 @@ def confirm_quote(state: CliContext, name: str, *, way: str, reference: str | No
         )
     fields = {"delivery": shipping_methods.index(way) if way else 0} | ({"reference": reference} if reference else {})
     print_event_result(
-        state.call_and_broadcast("order.do", order=name, side="buyer", step="order", said=fields),
+        state.call_and_broadcast("order.do", order=name, side="buyer", step="order", data=fields),
         "order",
         as_json=as_json,
     )

@@ -356,7 +356,7 @@ def _submit_event(
         if amount is not None:
             fields["amount_minor"] = parse_amount_option(amount, details["currency"])
     print_event_result(
-        state.call_and_broadcast("order.do", order=name, side=side, step=event_kind, said=fields),
+        state.call_and_broadcast("order.do", order=name, side=side, step=event_kind, data=fields),
         event_kind,
         as_json=as_json,
     )

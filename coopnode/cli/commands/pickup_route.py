@@ -67,7 +67,7 @@ def set_pickup_route(
         fields["max_g"] = round(max_kg * THOUSAND)
     if tax is not None:
         fields["tax_bp"] = round(tax * 100)
-    response = state.call("tour.set", name=name, said=fields)
+    response = state.call("pickup_route.set", name=name, data=fields)
     output.print_published(
         response, f"Saved pickup route '{name}'. It is offered to buyers when it saves them money.", as_json=as_json
     )
@@ -79,7 +79,7 @@ def set_pickup_route(
 @pass_state
 def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
     """List your pickup routes."""
-    response = state.call("tour.list")
+    response = state.call("pickup_route.list")
     if as_json:
         output.print_json(response)
         return
@@ -99,7 +99,7 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a pickup route."""
-    response = state.call("tour.remove", name=name)
+    response = state.call("pickup_route.remove", name=name)
     output.print_published(response, f"Removed '{name}'.", as_json=as_json)
 
 

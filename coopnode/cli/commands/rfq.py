@@ -39,7 +39,7 @@ def rfq() -> None:
 @pass_state
 def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: bool, **fields: Any) -> None:
     """Post a public request, written like a shopping list line."""
-    response = state.call("wanted.add", what=what, kind=kind or "", **fields)
+    response = state.call("rfq.add", what=what, kind=kind or "", **fields)
     output.print_published(response, f"Posted request: {response['title']}", as_json=as_json)
 
 
@@ -50,7 +50,7 @@ def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: b
 @pass_state
 def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
     """Withdraw a request."""
-    response = state.call("wanted.remove", what=what)
+    response = state.call("rfq.remove", what=what)
     output.print_published(response, f"Withdrew request: {what}", as_json=as_json)
 
 
@@ -60,7 +60,7 @@ def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
 @pass_state
 def list_requests(state: CliContext, *, as_json: bool) -> None:
     """List all members' requests."""
-    response = state.call("wanted.list")
+    response = state.call("rfq.list")
     if as_json:
         output.print_json(response)
         return
@@ -109,7 +109,7 @@ def respond_to_request(
     state: CliContext, /, member: str, what: str, goods: tuple[str, ...], *, as_json: bool, **fields: Any
 ) -> None:
     """Respond privately to a request from MEMBER."""
-    response = state.call("wanted.answer", member=member, wish=what, goods=list(goods), **fields)
+    response = state.call("rfq.answer", member=member, wish=what, goods=list(goods), **fields)
     if as_json:
         output.print_json(response)
     else:
@@ -122,7 +122,7 @@ def respond_to_request(
 @pass_state
 def list_responses(state: CliContext, *, as_json: bool) -> None:
     """List the responses you have received and sent."""
-    response = state.call("wanted.answers")
+    response = state.call("rfq.answers")
     if as_json:
         output.print_json(response)
         return
@@ -153,7 +153,7 @@ def open_room_with_responders(state: CliContext, answers: tuple[str, ...], title
 
     Identify each response by its ID or its author.
     """
-    _print_rooms([state.call("wanted.meet", answers=list(answers), title=title)], as_json=as_json)
+    _print_rooms([state.call("rfq.meet", answers=list(answers), title=title)], as_json=as_json)
 
 
 @rfq.command("ask")
@@ -181,7 +181,7 @@ def send_private_request(
 ) -> None:
     """Send a private request to MEMBERS in a new goal room."""
     terms = {"goal": goal, "measures": list(measures), "budget": budget} if goal or measures or budget else None
-    response = state.call("wanted.ask", members=list(members), title=title, goal=terms, apart=apart)
+    response = state.call("rfq.ask", members=list(members), title=title, goal=terms, apart=apart)
     _print_rooms(response["rooms"], as_json=as_json)
 
 

@@ -40,7 +40,7 @@ def run_room_action(
     format_result: Callable[[Json], str],
 ) -> None:
     """Run an action in a room, and print the response as JSON or through `format_result`."""
-    response = state.call_and_broadcast("room.do", room=room, act=action, said=drop_unset_options(options))
+    response = state.call_and_broadcast("room.do", room=room, act=action, data=drop_unset_options(options))
     if as_json:
         output.print_json(response)
     else:
@@ -153,7 +153,7 @@ def save_scenario(state: CliContext, /, room: str, table: Path | None, *, as_jso
     Three numbers in a row are the low, likely and high estimates.
     """
     fields["table"] = None if table is None else _read_table(table)
-    response = state.call_and_broadcast("room.do", room=room, act="scenario", said=drop_unset_options(fields))
+    response = state.call_and_broadcast("room.do", room=room, act="scenario", data=drop_unset_options(fields))
     if as_json:
         output.print_json(response)
         return

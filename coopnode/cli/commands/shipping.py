@@ -64,7 +64,7 @@ def set_shipping_method(
         fields["countries"] = [country.upper() for country in countries]
     if days is not None:
         fields["days"] = _parse_days(days)
-    response = state.call("delivery.set", way=name, said=fields)
+    response = state.call("shipping.set", way=name, data=fields)
     output.print_published(response, f"Saved shipping method '{name}'.", as_json=as_json)
 
 
@@ -74,7 +74,7 @@ def set_shipping_method(
 @pass_state
 def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
     """List your shipping methods."""
-    response = state.call("delivery.list")
+    response = state.call("shipping.list")
     if as_json:
         output.print_json(response)
         return
@@ -95,7 +95,7 @@ def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def remove_shipping_method(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a shipping method."""
-    response = state.call("delivery.remove", way=name)
+    response = state.call("shipping.remove", way=name)
     output.print_published(response, f"Removed '{name}'.", as_json=as_json)
 
 

@@ -31,7 +31,7 @@ def shopping_list() -> None:
 @pass_state
 def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None:
     """Save the list in FILE (- for stdin) under NAME."""
-    response = state.call("list.keep", name=name, text=_read_list_file(file))
+    response = state.call("shopping_list.keep", name=name, text=_read_list_file(file))
     if as_json:
         output.print_json(response)
     else:
@@ -45,7 +45,7 @@ def save_list(state: CliContext, name: str, file: str, *, as_json: bool) -> None
 @pass_state
 def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a saved list."""
-    response = state.call("list.remove", name=name)
+    response = state.call("shopping_list.remove", name=name)
     if as_json:
         output.print_json(response)
     else:
@@ -59,7 +59,7 @@ def remove_list(state: CliContext, name: str, *, as_json: bool) -> None:
 @pass_state
 def show_lists(state: CliContext, name: str | None, *, as_json: bool) -> None:
     """Show your saved lists, or the contents of one."""
-    response = state.call("list.show", name=name)
+    response = state.call("shopping_list.show", name=name)
     if as_json:
         output.print_json(response)
     elif name is not None:
@@ -86,7 +86,7 @@ def set_preference(
 
     Without options, the preference is cleared.
     """
-    response = state.call("list.choose", line=line, only=list(only), never=list(never))
+    response = state.call("shopping_list.choose", line=line, only=list(only), never=list(never))
     if as_json:
         output.print_json(response)
     else:
@@ -108,7 +108,7 @@ def match_list(state: CliContext, file: str, near: str, *, as_json: bool) -> Non
 
     FILE is a text or CSV file, - for stdin, or the name of a saved list.
     """
-    response = state.call("list.match", **_load_list_arguments(state, file), near=near)
+    response = state.call("shopping_list.match", **_load_list_arguments(state, file), near=near)
     if as_json:
         output.print_json(response)
         return
@@ -160,7 +160,7 @@ def plan_route(
     fields["budget_minor"] = None if budget is None else _parse_budget(state, budget)
     fields["criteria"] = list(fields["criteria"])
     arguments = {name: value for name, value in fields.items() if value not in (None, "")}
-    response = state.call("list.plan", **_load_list_arguments(state, file), **arguments)
+    response = state.call("shopping_list.plan", **_load_list_arguments(state, file), **arguments)
     if as_json:
         output.print_json(response)
         return
@@ -231,10 +231,10 @@ def _get_cost_sort_key(product: dict[str, Any]) -> tuple[bool, int]:
 def _load_list_arguments(state: CliContext, file: str) -> dict[str, Any]:
     """Return the text of a file, or else of the saved list with that name."""
     if file != "-" and not Path(file).exists():
-        saved = next((item for item in state.call("list.show")["lists"] if item["name"] == file), None)
+        saved = next((item for item in state.call("shopping_list.show")["lists"] if item["name"] == file), None)
         if saved is None:
             raise InvalidInputError(f"No file or saved list is named '{file}'.")
-        return {"text": state.call("list.show", name=file)["text"]}
+        return {"text": state.call("shopping_list.show", name=file)["text"]}
     return {"text": _read_list_file(file)}
 
 

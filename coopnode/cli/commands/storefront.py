@@ -262,7 +262,7 @@ def grant_license(
     fields |= {field: list(value) if isinstance(value, tuple) else value for field, value in only.items() if value}
     if duration:
         fields["until_ms"] = int(time.time() * 1_000) + governance_parsing.parse_duration(duration)
-    response = state.call("license.grant", name=name, members=list(members), said=fields)
+    response = state.call("license.grant", name=name, members=list(members), data=fields)
     _print_result(response, f"Granted the license '{response['name']}'.", as_json=as_json)
 
 

@@ -23,7 +23,7 @@ def testimonial_group() -> None:
 @pass_state
 def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
     """List your testimonials, or those published by MEMBER."""
-    response = state.call("reference.list", member=member)
+    response = state.call("testimonial.list", member=member)
     if as_json:
         output.print_json(response)
         return
@@ -52,7 +52,7 @@ def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
 @pass_state
 def publish_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     """Publish a testimonial. KEY is a key or prefix from `list`."""
-    response = state.call("reference.publish", key=key)
+    response = state.call("testimonial.publish", key=key)
     output.print_published(
         response,
         f"Published the testimonial from {response['reference']['buyer_name']}: "
@@ -71,7 +71,7 @@ def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
 
     You can publish it again as long as you have its room.
     """
-    response = state.call("reference.hide", key=key)
+    response = state.call("testimonial.hide", key=key)
     output.print_published(response, f"Testimonial {response['key']} is now hidden.", as_json=as_json)
 
 

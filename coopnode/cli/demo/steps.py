@@ -115,9 +115,9 @@ class DemoScenario:
             for node in self.nodes:
                 node.call("profile.set", profile=node.shop.profile)
                 for shipping_method, terms in node.shop.shipping_methods.items():
-                    node.call("delivery.set", way=shipping_method, said=terms)
+                    node.call("shipping.set", way=shipping_method, data=terms)
                 for name, terms in node.shop.pickup_routes.items():
-                    node.call("tour.set", name=name, said=terms)
+                    node.call("pickup_route.set", name=name, data=terms)
                 for file in get_stock_files(node.shop):
                     client = node.get_client()
                     if client is None:
@@ -165,7 +165,7 @@ class DemoScenario:
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("a storefront with products of three sellers"):
             for node in self.nodes:
-                node.call("license.grant", said={"commission_bp": COMMISSION_BP})
+                node.call("license.grant", data={"commission_bp": COMMISSION_BP})
             storefront = curator.call(
                 "storefront.set", name=STOREFRONT_NAME, text="All you need to come home after dark."
             )["key"]
@@ -192,7 +192,7 @@ class DemoScenario:
     def _plan_trip(self) -> None:
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("a shopping list planned as a trip"):
-            plan = entry_node.call("list.plan", text="\n".join(SHOPPING_LIST), near=TRIP_START)["plans"][0]
+            plan = entry_node.call("shopping_list.plan", text="\n".join(SHOPPING_LIST), near=TRIP_START)["plans"][0]
             require_condition(not plan["missing"], "something on the shopping list is missing")
         output.print_line(
             f"  {', '.join(SHOPPING_LIST)}: leave at {plan['leave'].replace('T', ' ')}, {plan['metres'] // 1_000} km"

@@ -29,7 +29,7 @@ class OrderLine:
     quoted: EventBody
     ordered: int = 0
     accepted: int = 0
-    called_off: int = 0
+    canceled: int = 0
     packed: int = 0
     """Shipped or ready for pickup."""
     received: int = 0
@@ -42,7 +42,7 @@ class OrderLine:
     @property
     def unfulfilled(self) -> int:
         """The quantity still to be shipped."""
-        return self.accepted - self.called_off - self.packed
+        return self.accepted - self.canceled - self.packed
 
     @property
     def in_transit(self) -> int:
@@ -52,7 +52,7 @@ class OrderLine:
     @property
     def unbilled(self) -> int:
         """The quantity not yet invoiced; negative if invoiced goods were cancelled or returned."""
-        return self.accepted - self.called_off - self.taken_back - self.billed
+        return self.accepted - self.canceled - self.taken_back - self.billed
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +137,7 @@ class OrderState:
     def get_billable_quantity(self, line: OrderLine) -> int:
         """Return the quantity to be paid for. Before acceptance, this is the quoted quantity."""
         if self.number:  # accepted, so the rest of the quote no longer matters
-            return line.accepted - line.called_off - line.taken_back
+            return line.accepted - line.canceled - line.taken_back
         return int(line.quoted["packs"])
 
     @property

@@ -117,7 +117,7 @@ def _on_accept(order: OrderState, body: EventBody, _: bytes) -> OrderState:
 
 
 def _on_cancel(order: OrderState, body: EventBody, _: bytes) -> OrderState:
-    return _add_quantities(order, "called_off", _select_quantities(body, [line.unfulfilled for line in order.lines]))
+    return _add_quantities(order, "canceled", _select_quantities(body, [line.unfulfilled for line in order.lines]))
 
 
 def _on_shipment(order: OrderState, body: EventBody, _: bytes) -> OrderState:
@@ -332,7 +332,7 @@ def _derive_status(order: OrderState) -> OrderStatus:
     """Derive the order status from the line quantities."""
     if order.status is OrderStatus.COMPLETED:  # later shipments and returns do not reopen a completed order
         return OrderStatus.COMPLETED
-    if not any(line.accepted > line.called_off for line in order.lines):
+    if not any(line.accepted > line.canceled for line in order.lines):
         return OrderStatus.CANCELLED
     if any(line.unfulfilled for line in order.lines):
         return OrderStatus.ACCEPTED

@@ -274,10 +274,10 @@ def _serialize_group_buy(tx: Transaction, context: NodeContext, entry: GroupBuyE
 
 
 OPERATIONS = (
-    RpcOperation("pool.open", open_group_buy),
-    RpcOperation("pool.list", list_group_buys, is_read_only=True),
-    RpcOperation("pool.show", show_group_buy, is_read_only=True),
-    RpcOperation("pool.join", join_group_buy),
-    RpcOperation("pool.leave", leave_group_buy),
-    RpcOperation("pool.close", close_group_buy),
+    RpcOperation("group_buy.open", open_group_buy),
+    RpcOperation("group_buy.list", list_group_buys, is_read_only=True),
+    RpcOperation("group_buy.show", show_group_buy, is_read_only=True),
+    RpcOperation("group_buy.join", join_group_buy),
+    RpcOperation("group_buy.leave", leave_group_buy),
+    RpcOperation("group_buy.close", close_group_buy),
 )

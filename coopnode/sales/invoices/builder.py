@@ -119,7 +119,7 @@ def _build_packing_slip(order: OrderState, shipment: OrderShipment, base: OrderD
             for line_index, shipped_quantity in earlier.lines
             if line_index == index
         )
-        lines.append(_build_line(index, line, quantity, max(0, line.accepted - line.called_off - shipped)))
+        lines.append(_build_line(index, line, quantity, max(0, line.accepted - line.canceled - shipped)))
     return replace(
         base,
         issued_ms=entry.message.sent_at_ms,

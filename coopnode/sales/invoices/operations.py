@@ -40,10 +40,10 @@ def show_invoice_settings(tx: Transaction, context: NodeContext) -> tuple[Json, 
 
 
 def update_invoice_settings(
-    tx: Transaction, context: NodeContext, *, said: Mapping[str, Any]
+    tx: Transaction, context: NodeContext, *, data: Mapping[str, Any]
 ) -> tuple[Json, PostCommit]:
     """Update the given invoice settings. They apply to future invoices."""
-    service.save_invoice_settings(tx, said)
+    service.save_invoice_settings(tx, data)
     return show_invoice_settings(tx, context)
 
 
@@ -129,8 +129,8 @@ def _with_default_name(party: DocumentParty, mailbox: MessageBox, member_id: byt
 
 
 OPERATIONS = (
-    RpcOperation("papers.show", show_invoice_settings, is_read_only=True),
-    RpcOperation("papers.set", update_invoice_settings),
+    RpcOperation("invoice_settings.show", show_invoice_settings, is_read_only=True),
+    RpcOperation("invoice_settings.set", update_invoice_settings),
     RpcOperation("order.paper", export_document, is_read_only=True),
     RpcOperation("order.retract", void_invoice),
 )

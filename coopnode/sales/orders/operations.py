@@ -173,7 +173,7 @@ def submit_order_event(
     *,
     order: str,
     step: str,
-    said: Mapping[str, Any] | None = None,
+    data: Mapping[str, Any] | None = None,
     side: str = "",
     stands: int | None = None,
 ) -> tuple[Json, PostCommit]:
@@ -196,7 +196,7 @@ def submit_order_event(
         raise InvalidInputError(
             "This order has changed since you viewed it. Nothing was done; review it and try again."
         )
-    send_order_event(mailbox, order_row.thread_id, own_side, OrderEventKind(step), said or {})
+    send_order_event(mailbox, order_row.thread_id, own_side, OrderEventKind(step), data or {})
     return _serialize_current_order(mailbox, order_row.thread_id, own_side), mailbox.post_commit
 
 
@@ -367,5 +367,5 @@ OPERATIONS = (
     RpcOperation("order.buy", buy_from_member),
     RpcOperation("order.do", submit_order_event),
     RpcOperation("order.erase", erase_customer_data),
-    RpcOperation("mail.list", list_outbox, is_read_only=True),
+    RpcOperation("outbox.list", list_outbox, is_read_only=True),
 )

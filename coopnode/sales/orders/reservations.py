@@ -198,7 +198,7 @@ def _get_sold_quantities(order: OrderState) -> Mapping[str, int]:
     """Return the sold quantity per SKU in thousandths, whether shipped or not."""
     quantities: defaultdict[str, int] = defaultdict(int)
     for line in order.lines:
-        quantities[line.quoted["sku"]] += (line.accepted - line.called_off - line.taken_back) * 1_000
+        quantities[line.quoted["sku"]] += (line.accepted - line.canceled - line.taken_back) * 1_000
     return quantities
 
 

@@ -98,7 +98,7 @@ def serialize_order(
         "bills": [_serialize_invoice(invoice, order.currency) for invoice in order.invoices],
         "credits": [_serialize_invoice(credit_note, order.currency) for credit_note in order.credit_notes],
         # Served at /admin/orders/ORDER/PAPER, followed by /NUMBER if there is one.
-        "papers": [{"paper": kind.value, "number": number} for kind, number in builder.list_documents(order)],
+        "documents": [{"paper": kind.value, "number": number} for kind, number in builder.list_documents(order)],
         "dispute": order.dispute,
         "person": handlers.load_customer(mailbox, order),
         "history": [_serialize_event(event, order) for event in order.history],
@@ -166,7 +166,7 @@ def _serialize_line(number: int, line: OrderLine, order: OrderState) -> Json:
     quantity_fields = (
         "ordered",
         "accepted",
-        "called_off",
+        "canceled",
         "packed",
         "received",
         "returning",

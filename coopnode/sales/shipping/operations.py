@@ -15,13 +15,13 @@ from coopnode.protocol.catalog.records import POLICY
 from coopnode.storage import Transaction
 
 
-def set_shipping_method(tx: Transaction, context: NodeContext, *, way: str, said: Json) -> tuple[Json, PostCommit]:
+def set_shipping_method(tx: Transaction, context: NodeContext, *, way: str, data: Json) -> tuple[Json, PostCommit]:
     """Create or replace a shipping method from its name and the other fields of its record."""
     way = " ".join(way.split())
     if not way:
         raise InvalidInputError("Enter a name for the shipping method, such as parcel or cargo bike.")
     post_commit = own_records.publish_records(
-        tx, context, [(POLICY, shipping_terms.derive_shipping_key(way), {"kind": DELIVERY, "name": way, **said})]
+        tx, context, [(POLICY, shipping_terms.derive_shipping_key(way), {"kind": DELIVERY, "name": way, **data})]
     )
     return publication_status.get_publication_status(tx, context), post_commit
 
@@ -46,7 +46,7 @@ def list_shipping_methods(tx: Transaction, context: NodeContext) -> tuple[Json, 
 
 
 OPERATIONS = (
-    RpcOperation("delivery.set", set_shipping_method),
-    RpcOperation("delivery.remove", remove_shipping_method),
-    RpcOperation("delivery.list", list_shipping_methods, is_read_only=True),
+    RpcOperation("shipping.set", set_shipping_method),
+    RpcOperation("shipping.remove", remove_shipping_method),
+    RpcOperation("shipping.list", list_shipping_methods, is_read_only=True),
 )

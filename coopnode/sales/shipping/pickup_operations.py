@@ -19,8 +19,8 @@ from coopnode.storage import Transaction
 _KEY_PREFIX = b"carriage/"
 
 
-def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, said: Json) -> tuple[Json, PostCommit]:
-    """Create or replace the terms of a pickup route. *said* holds the record's other fields."""
+def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, data: Json) -> tuple[Json, PostCommit]:
+    """Create or replace the terms of a pickup route. *data* holds the record's other fields."""
     name = " ".join(name.split())
     if not name:
         raise InvalidInputError("Enter a name for the pickup route, such as cargo bike or van.")
@@ -30,7 +30,7 @@ def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, said: 
             "Set your location first with `coopnode profile set --place LAT,LON`. Pickup routes start there."
         )
     post_commit = own_records.publish_records(
-        tx, context, [(POLICY, _make_key(name), {"kind": PICKUP_ROUTE_KIND, "name": name, **said})]
+        tx, context, [(POLICY, _make_key(name), {"kind": PICKUP_ROUTE_KIND, "name": name, **data})]
     )
     return publication_status.get_publication_status(tx, context), post_commit
 
@@ -71,7 +71,7 @@ def _make_key(name: str) -> bytes:
 
 
 OPERATIONS = (
-    RpcOperation("tour.set", set_pickup_route),
-    RpcOperation("tour.remove", remove_pickup_route),
-    RpcOperation("tour.list", list_pickup_routes, is_read_only=True),
+    RpcOperation("pickup_route.set", set_pickup_route),
+    RpcOperation("pickup_route.remove", remove_pickup_route),
+    RpcOperation("pickup_route.list", list_pickup_routes, is_read_only=True),
 )

@@ -46,11 +46,11 @@ REQUESTED, DECLINED = "asked", "declined"
 
 
 def grant_license(
-    tx: Transaction, context: NodeContext, *, name: str = "", members: Sequence[str] = (), said: Json
+    tx: Transaction, context: NodeContext, *, name: str = "", members: Sequence[str] = (), data: Json
 ) -> tuple[Json, PostCommit]:
     """License *members*, or everyone if empty, to display this member's listings.
 
-    *said* holds the record's other fields. Reusing a name replaces that license.
+    *data* holds the record's other fields. Reusing a name replaces that license.
     """
     catalog = CatalogReader(tx, context)
     member_ids = sorted({resolve_member(tx, context, member) for member in members})
@@ -59,9 +59,9 @@ def grant_license(
     license_name = " ".join(name.split()) or _generate_name(tx, context, catalog, member_ids)
     if not slugify(license_name):
         raise InvalidInputError("The license name must contain letters or digits.")
-    if "until_ms" in said and said["until_ms"] < context.env.now_ms():
+    if "until_ms" in data and data["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The license end date is in the past. Choose a later date.")
-    value: dict[str, Any] = {"kind": LICENSE, "name": license_name, **said}
+    value: dict[str, Any] = {"kind": LICENSE, "name": license_name, **data}
     if member_ids:
         value["members"] = member_ids
     post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(license_name), value)])

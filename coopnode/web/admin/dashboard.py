@@ -46,7 +46,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "rooms": [room for room in rooms if room["waits_for"] or room["news"]][:MAX_DASHBOARD_ITEMS],
                 "answers": sum(
                     response["room"] is None and response["is_wanted"]
-                    for response in require_operation("wanted.answers").run(tx, node.context)[0]["answers"]
+                    for response in require_operation("rfq.answers").run(tx, node.context)[0]["answers"]
                 ),
                 "wishes": len(require_operation("license.list").run(tx, node.context)[0]["wishes"]),
             }

@@ -38,10 +38,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 for member_id in (membership.roster.current if membership else ())
                 if member_id != context.member_id
             ]
-            group_buys = require_operation("pool.list").run(tx, context)[0]["pools"]
+            group_buys = require_operation("group_buy.list").run(tx, context)[0]["pools"]
             for group_buy in group_buys:
                 if group_buy["is_mine"] and group_buy["pool"] == request.query.get("pool"):
-                    group_buy |= require_operation("pool.show").run(tx, context, pool=group_buy["pool"])[0]
+                    group_buy |= require_operation("group_buy.show").run(tx, context, pool=group_buy["pool"])[0]
             return {
                 "pools": group_buys,
                 "others": sorted(
@@ -59,7 +59,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             texts = {name: form.get(name, "") for name in TEXT_FIELDS}
             numbers = {name: _parse_int(form.get(name, ""), default) for name, default in NUMBER_DEFAULTS.items()}
-            await admin.run_operation("pool.open", **texts, **numbers, may_leave="may_leave" in form)
+            await admin.run_operation("group_buy.open", **texts, **numbers, may_leave="may_leave" in form)
         except NodeError as error:
             return await render(request, form, str(error), 400)
         return see_other(PATH, done="told")
@@ -68,7 +68,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Join a group buy."""
         try:
             await admin.run_operation(
-                "pool.join", pool=form.get("pool", ""), pieces=_parse_int(form.get("pieces", ""), 0)
+                "group_buy.join", pool=form.get("pool", ""), pieces=_parse_int(form.get("pieces", ""), 0)
             )
         except NodeError as error:
             return await render(request, {}, str(error), 400)
@@ -77,7 +77,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def leave_group_buy(request: web.Request, form: Form) -> web.StreamResponse:
         """Leave a group buy."""
         try:
-            await admin.run_operation("pool.leave", pool=form.get("pool", ""))
+            await admin.run_operation("group_buy.leave", pool=form.get("pool", ""))
         except NodeError as error:
             return await render(request, {}, str(error), 400)
         return see_other(PATH, done="left")
@@ -85,7 +85,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def close_group_buy(request: web.Request, form: Form) -> web.StreamResponse:
         """Close or cancel one of the member's group buys."""
         try:
-            await admin.run_operation("pool.close", pool=form.get("pool", ""), off="off" in form)
+            await admin.run_operation("group_buy.close", pool=form.get("pool", ""), off="off" in form)
         except NodeError as error:
             return await render(request, {}, str(error), 400)
         return see_other(PATH, done="closed")

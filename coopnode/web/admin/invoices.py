@@ -33,7 +33,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, form: Form | None, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        settings = await admin.run_operation("papers.show")
+        settings = await admin.run_operation("invoice_settings.show")
         fields = (
             settings
             if form is None
@@ -50,7 +50,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         settings: Json = {name: form.get(name, "").replace("\r\n", "\n") for name in TEXT_FIELDS}
         settings |= {"days": int(days), "automatic": "automatic" in form, "exports": "exports" in form}
         try:
-            await admin.run_operation("papers.set", said=settings)
+            await admin.run_operation("invoice_settings.set", data=settings)
         except NodeError as error:
             return await render(request, form, translate_message(str(error)), 400)
         return see_other(PATH, done="saved")

@@ -73,7 +73,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             arguments = {name: form.get(name, "") for name in ("side", "step")}
             expected_version = int(form["stands"]) if form.get("stands", "").isdecimal() else None
             await admin.run_operation(
-                "order.do", order=order, **arguments, said=order_forms.parse_event_data(form), stands=expected_version
+                "order.do", order=order, **arguments, data=order_forms.parse_event_data(form), stands=expected_version
             )
         except NodeError as error:
             return await render_order(

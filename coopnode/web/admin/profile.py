@@ -51,12 +51,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def publish_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
         """Publish a buyer's testimonial."""
-        await admin.run_operation("reference.publish", key=form.get("key", ""))
+        await admin.run_operation("testimonial.publish", key=form.get("key", ""))
         return see_other("/admin/profile", done="saved")
 
     async def hide_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
         """Unpublish a testimonial."""
-        await admin.run_operation("reference.hide", key=form.get("key", ""))
+        await admin.run_operation("testimonial.hide", key=form.get("key", ""))
         return see_other("/admin/profile", done="gone")
 
     yield admin.page_route("/admin/profile", show_profile)

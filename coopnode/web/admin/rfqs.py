@@ -29,7 +29,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the responses that the member has received and sent."""
 
         def build(tx: Transaction, _shelf: CatalogReader) -> Json:
-            return require_operation("wanted.answers").run(tx, admin.node.context)[0]
+            return require_operation("rfq.answers").run(tx, admin.node.context)[0]
 
         return await admin.render_page(request, "admin/rfq_responses.html", build)
 
@@ -40,24 +40,24 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         if not (days.isascii() and days.isdigit() and len(days) < 5):
             raise InvalidInputError(_("Enter the number of days as a whole number, such as 30."))
         fields = {name: form.get(name, "") for name in names}
-        await admin.run_operation("wanted.add", what=form.get("what", ""), days=int(days), **fields)
+        await admin.run_operation("rfq.add", what=form.get("what", ""), days=int(days), **fields)
         return see_other("/rfqs", done="told")
 
     async def withdraw_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Withdraw a request."""
-        await admin.run_operation("wanted.remove", what=form.get("what", ""))
+        await admin.run_operation("rfq.remove", what=form.get("what", ""))
         return see_other("/rfqs", done="gone")
 
     async def respond_to_rfq(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Respond to another member's request."""
         fields = {name: form.get(name, "") for name in ("member", "wish", "kind", "text", "goods")}
-        await admin.run_operation("wanted.answer", **fields)
+        await admin.run_operation("rfq.answer", **fields)
         return see_other("/rfqs", done="answered")
 
     async def open_room(_unused: web.Request, form: Form) -> web.StreamResponse:
         """Open a goal room with the authors of the selected responses."""
         room = await admin.run_operation(
-            "wanted.meet", answers=form.get("answers", "").split(), title=form.get("title", "")
+            "rfq.meet", answers=form.get("answers", "").split(), title=form.get("title", "")
         )
         return see_other(f"{ROOMS_PATH}/{room['room']}")
 
@@ -66,7 +66,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         members = [line for line in form.get("members", "").splitlines() if line.strip()]
         goal = {"goal": form["goal"]} if form.get("goal", "").strip() else None
         fields = {"members": members, "title": form.get("title", ""), "goal": goal, "apart": bool(form.get("apart"))}
-        rooms = (await admin.run_operation("wanted.ask", **fields))["rooms"]
+        rooms = (await admin.run_operation("rfq.ask", **fields))["rooms"]
         return see_other(f"{ROOMS_PATH}/{rooms[0]['room']}" if len(rooms) == 1 else ROOMS_PATH)
 
     yield admin.page_route(PATH, show_responses)

@@ -27,7 +27,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def render(
         request: web.Request, form: Form | None, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        result = await admin.run_operation("delivery.list")
+        result = await admin.run_operation("shipping.list")
         selected = next((method for method in result["ways"] if method["name"] == request.query.get("name")), None)
         values = dict(form) if form is not None else _to_form_values(selected, admin.node.context.config.currency)
         fields = {name: values.get(name, "") for name in FIELDS}
@@ -41,7 +41,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_shipping_method(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a shipping method."""
         try:
-            await admin.run_operation("delivery.set", way=form.get("name", ""), said=_parse_form(form))
+            await admin.run_operation("shipping.set", way=form.get("name", ""), data=_parse_form(form))
         except (NodeError, ParseError) as error:
             error_message = f"{str(error)[:1].upper()}{str(error)[1:].rstrip('.')}."
             return await render(request, form, error_message, 400)
@@ -49,7 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def remove_shipping_method(_: web.Request, form: Form) -> web.StreamResponse:
         """Delete a shipping method."""
-        await admin.run_operation("delivery.remove", way=form.get("name", ""))
+        await admin.run_operation("shipping.remove", way=form.get("name", ""))
         return see_other(PATH, done="gone")
 
     yield admin.page_route(PATH, show_shipping_methods)

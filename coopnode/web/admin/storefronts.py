@@ -68,7 +68,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         members = [member.strip() for member in form.get("members", "").split(",") if member.strip()]
         try:
             await admin.run_operation(
-                "license.grant", name=form.get("name", ""), members=members, said=_parse_license_form(form)
+                "license.grant", name=form.get("name", ""), members=members, data=_parse_license_form(form)
             )
         except NodeError as error:
             return await render_overview(request, form, translate_message(str(error)), 400)

@@ -68,7 +68,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
 
         def add_event(tx: Transaction) -> tuple[None, PostCommit]:
             return cart_checkout.submit_buyer_event(
-                tx, node.context, access_token, body.order, OrderEventKind(body.step), body.said, guests_only=True
+                tx, node.context, access_token, body.order, OrderEventKind(body.step), body.data, guests_only=True
             )
 
         await node.run_action(add_event)

@@ -151,7 +151,7 @@ def perform_form_action(
         )
         return guests.set_guest_email(tx, guest, form.get("email", ""))
     return room_operations.perform_room_action(
-        tx, context, room=room, act=action, said=parse_action_fields(form), seat=seat
+        tx, context, room=room, act=action, data=parse_action_fields(form), seat=seat
     )
 
 

@@ -10,7 +10,7 @@ from coopnode.protocol.orders.models import OrderState
 from coopnode.protocol.orders.totals import OrderTotal, compute_total
 from tests.conformance.adapters.core import VectorInput, VectorOutput, format_diagnostic, identity_from_input, unhex
 
-LINE_COUNTERS = ("ordered", "accepted", "called_off", "packed", "received", "returning", "taken_back", "billed")
+LINE_COUNTERS = ("ordered", "accepted", "canceled", "packed", "received", "returning", "taken_back", "billed")
 
 
 def op_letter_read(inputs: VectorInput) -> VectorOutput:

@@ -11,7 +11,7 @@ from tests.conformance.adapters.core import VectorInput, VectorOutput, unhex
 def op_witnessed(inputs: VectorInput) -> VectorOutput:
     by_witness = {
         unhex(member_hex): [countersignatures.decode_witness_list(unhex(key), unhex(value)) for key, value in rows]
-        for member_hex, rows in inputs["said"].items()
+        for member_hex, rows in inputs["data"].items()
     }
     author_id = unhex(inputs["about"])
     listed = countersignatures.merge_witness_lists(by_witness, inputs["office"], author_id, inputs["since_ms"])

@@ -200,7 +200,7 @@ TRANSITIONS = {
     "buyer say": (STARTED_STATES, ""),
     "seller say": (STARTED_STATES, ""),
 }
-LINE_COUNTERS = ("ordered", "accepted", "called_off", "packed", "received", "returning", "taken_back", "billed")
+LINE_COUNTERS = ("ordered", "accepted", "canceled", "packed", "received", "returning", "taken_back", "billed")
 
 
 # Totals
@@ -244,7 +244,7 @@ def new_order() -> Order:
 def effective_quantities(order: Order) -> list[int]:
     if "number" not in order:
         return [item["quoted"]["packs"] for item in order["lines"]]
-    return [item["accepted"] - item["called_off"] - item["taken_back"] for item in order["lines"]]
+    return [item["accepted"] - item["canceled"] - item["taken_back"] for item in order["lines"]]
 
 
 def order_totals(order: Order) -> list[list[Any]]:
@@ -276,7 +276,7 @@ def add_to_counter(order: Order, name: str, chosen: list[int], sign: int = 1) ->
 
 
 def unshipped(line: dict[str, Any]) -> int:
-    return int(line["accepted"] - line["called_off"] - line["packed"])
+    return int(line["accepted"] - line["canceled"] - line["packed"])
 
 
 def in_transit(line: dict[str, Any]) -> int:
@@ -284,7 +284,7 @@ def in_transit(line: dict[str, Any]) -> int:
 
 
 def unbilled(line: dict[str, Any]) -> int:
-    return int(line["accepted"] - line["called_off"] - line["taken_back"] - line["billed"])
+    return int(line["accepted"] - line["canceled"] - line["taken_back"] - line["billed"])
 
 
 def map_lines(order: Order, rule: Callable[[dict[str, Any]], int]) -> list[int]:
@@ -333,7 +333,7 @@ def do_refuse(order: Order, body: dict[str, Any], _: bytes) -> None:
 
 
 def do_cancel(order: Order, body: dict[str, Any], _: bytes) -> None:
-    add_to_counter(order, "called_off", select_quantities(body, map_lines(order, unshipped)))
+    add_to_counter(order, "canceled", select_quantities(body, map_lines(order, unshipped)))
 
 
 def do_parcel(order: Order, body: dict[str, Any], _: bytes) -> None:
@@ -449,7 +449,7 @@ def do_say(order: Order, body: dict[str, Any], _: bytes) -> None:
 def status_from_lines(order: Order) -> str:
     if order["status"] == "completed":
         return "completed"
-    if all(item["accepted"] == item["called_off"] for item in order["lines"]):
+    if all(item["accepted"] == item["canceled"] for item in order["lines"]):
         return "cancelled"
     if any(map_lines(order, unshipped)):
         return "accepted"

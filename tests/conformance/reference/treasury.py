@@ -11,7 +11,7 @@ MAX_RECORD_BYTES = 16_384
 
 def op_witnessed(inputs: VectorInput) -> VectorOutput:
     marks_by_witness: dict[str, set[bytes]] = {}
-    for name, rows in inputs["said"].items():
+    for name, rows in inputs["data"].items():
         for key, value in rows:
             office, about, _part = unhex(key).decode().split("/")
             record = decode_canonical(unhex(value), MAX_RECORD_BYTES)

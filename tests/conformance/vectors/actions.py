@@ -156,7 +156,7 @@ def build_admission_vectors() -> list[Vector]:
         make_admit_action(twice, make_application(twice, "kurt")),
     )
     add_case(
-        "log of somebody else",
+        "log of someone else",
         "the applicant is not in it",
         "unknown_author",
         make_admit_action(good, make_application(good, log=[make_identity("kurt")])),
@@ -336,7 +336,7 @@ def build_membership_vectors() -> list[Vector]:
         replace(BASE_STATE.state.members[make_member_id("bert")], suspended_until_ms=AT_MS + 1)
     )
     add_case("leave", "suspended", "the suspension ends with it", "ok", "bert", book=suspended)
-    add_case("leave", "associate", "whoever belongs to the co-op", "ok", "emil")
+    add_case("leave", "associate", "any member of the co-op", "ok", "emil")
     add_case("leave", "gone before", "does not belong to the co-op", "not_member", "hugo")
     single_voter = StateFixture(VectorCoop(("anna",))).with_changes(make_member_entry("emil", ASSOCIATE))
     last = {"act": "leave", "statement": single_voter.coop.sign_statement("leave", "anna", {"slot": 100, "why": ""})}
@@ -429,7 +429,7 @@ def build_evidence_vectors() -> list[Vector]:
     add_case("two accepts of an elected teller", "it is none any more", "ok", *accepts, book=elected)
     add_case("two drafts", "of one slot", "ok", make_block_proposal(1), make_block_proposal(2))
     add_case("two finals", "of one slot", "ok", make_vote("final"), make_vote("final", "two"))
-    add_case("skip and final", "whoever signs final does not skip", "ok", make_vote("skip"), make_vote("final"))
+    add_case("skip and final", "a teller that signs final does not skip", "ok", make_vote("skip"), make_vote("final"))
     add_case("final and skip", "in either order", "ok", make_vote("final"), make_vote("skip"))
     add_case("accept and skip", "honest tellers do so", "bad_act", make_vote("accept"), make_vote("skip"))
     add_case(

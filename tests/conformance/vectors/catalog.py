@@ -269,7 +269,7 @@ def build_proved_result_vectors(
     add_case("two rows", "a record, and none where there is none", [1, 9, [signed_head], [row, absent_row]])
     add_case("empty", "nothing was found", [1, 0, [], []])
     add_row_case("other value", "not the one that was signed", 3, b"\x80", "proof_mismatch")
-    add_row_case("kept back", "a record is said not to be there", 3, None, "proof_mismatch")
+    add_row_case("withheld", "a record is said not to be there", 3, None, "proof_mismatch")
     add_row_case("other key", "the leaf is not where it belongs", 2, b"nothing", "proof_mismatch")
     add_row_case("other collection", "the path leads elsewhere", 1, "stock", "proof_mismatch")
     add_row_case("no such head", "only head 0 is there", 0, 1, "out_of_range")

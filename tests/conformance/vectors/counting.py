@@ -107,7 +107,7 @@ COUNT_CASES: list[tuple[str, str, dict[str, Any], BallotGroups]] = [
     ),
     (
         "ranked, twice",
-        "three seats: papers that have moved at a part move again and are cut again",
+        "three seats: ballots that have moved at a part move again and are cut again",
         make_question("ranked", 5, 3),
         [(12, [0, 1, 2]), (5, [1]), (4, [3]), (3, [4])],
     ),

@@ -183,7 +183,7 @@ def build_enactment_vectors() -> list[Vector]:
     stranger = make_key_change("anna", anna, "thief")
     rekey = make_passed_poll(make_member_effect("rekey", "anna", statement=stranger), "bert")
     statement = COOP.sign_statement("return", "anna", {"slot": 100, "nonce": make_bytes("return", 16)}, epoch=1, key=1)
-    add_case("new key by vote", "whoever signed it", rekey)
+    add_case("new key by vote", "any signer", rekey)
     add_case(
         "new key by vote, then its word",
         "it holds from here on",

@@ -303,7 +303,7 @@ def build_room_state_vectors() -> list[Vector]:
     )
     changed = make_room().append(BERT, SAY, epoch=1_000_000)
     add_case("a new key", "it goes on", changed)
-    add_rejected("the old key again", "somebody has stolen it", "superseded", changed.append(BERT, SAY))
+    add_rejected("the old key again", "someone has stolen it", "superseded", changed.append(BERT, SAY))
     add_case("the old key, from before", "late", changed.merge(make_room().append(BERT, LEAVE)))
     rekeyed = make_room().append(BERT, SAY).append(BERT, {"do": "new_key"}, epoch=1_000_000)
     add_case("his key is new", "what he had written before stays", rekeyed)
@@ -352,7 +352,7 @@ def build_room_state_vectors() -> list[Vector]:
 
     # Visibility.
     quiet = make_room().append(BERT, SAY).append(ANNA, make_invite(CLEO, "partner", "no_talk")).append(BERT, SAY)
-    add_case("talk before somebody came", "is kept from her", quiet)
+    add_case("talk before someone came", "is kept from her", quiet)
     add_case("as she sees it", "without the words", quiet, withheld=[quiet.entries[2]])
     lie = {"do": "put", "what": "task", "key": KEYS[0], "set": {"title": "Measure"}}
     add_rejected("no talk", "and says that it is", "wrong_shape", make_room().append(BERT, lie, is_chat=True))

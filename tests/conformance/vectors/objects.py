@@ -155,7 +155,7 @@ def build_key_vectors() -> list[Vector]:
         make_case("good", "a signature by a good key"),
         make_case("other message byte", "one bit of S is another", "bad_signature", sig=flip_bit(signature, 32)),
         make_case("other R", "one bit of R is another", "bad_signature", sig=flip_bit(signature, 0)),
-        make_case("other key", "signed by somebody else", "bad_signature", a=make_public_key("bert key 0")),
+        make_case("other key", "signed by someone else", "bad_signature", a=make_public_key("bert key 0")),
         make_case(
             "S + L",
             "the equation holds, S is not canonical",
@@ -357,7 +357,7 @@ def build_identity_vectors() -> list[Vector]:
         ),
         make_log_case(
             "settled by a vote",
-            "whoever signed it",
+            "any signer",
             [start, by_one, by_paper, stranger],
             settled=get_object_id(stranger),
         ),

@@ -91,14 +91,14 @@ def build_order_vectors() -> list[Vector]:
     invoice = {"number": "R1", "issued_ms": NOW_MS}
     add_case("asked", "the buyer begins", make_requested())
     add_case("quoted", "with two ways of delivery", make_quoted())
-    add_case("quoted again", "the counts begin anew", make_ordered().from_seller("quote", **QUOTE))
+    add_case("quoted again", "the counts restart", make_ordered().from_seller("quote", **QUOTE))
     add_case("ordered", "on the quote", make_ordered())
     add_case("accepted", "all", make_accepted())
     add_case("partly accepted", "one line, in part", make_accepted(lines=partial))
     add_case("refused", "the seller does not want to", make_ordered().from_seller("refuse", why="Sold out"))
-    add_case("called off at once", "before there was a quote", make_requested().from_buyer("cancel"))
-    add_case("called off", "nothing is owed", make_accepted().from_buyer("cancel", why="Too late"))
-    add_case("called off in part", "by the seller", make_accepted().from_seller("cancel", lines=partial))
+    add_case("canceled at once", "before there was a quote", make_requested().from_buyer("cancel"))
+    add_case("canceled", "nothing is owed", make_accepted().from_buyer("cancel", why="Too late"))
+    add_case("canceled in part", "by the seller", make_accepted().from_seller("cancel", lines=partial))
     add_case(
         "part sent",
         "the rest is still to be sent",
@@ -123,7 +123,7 @@ def build_order_vectors() -> list[Vector]:
     paid = make_accepted().from_buyer("pay", amount_minor=TOTAL).from_seller("paid", amount_minor=TOTAL)
     add_case("paid", "as both say", paid)
     add_case("paid, by mistake", "a part is taken back", paid.from_seller("paid", amount_minor=-500))
-    add_case("paid, then called off", "all is owed to the buyer", paid.from_buyer("cancel"))
+    add_case("paid, then canceled", "all is owed to the buyer", paid.from_buyer("cancel"))
     invoiced = make_accepted().from_seller("bill", **invoice, account=ACCOUNT)
     add_case("invoiced", "all and the fee", invoiced)
     second_invoice = {"number": "R2", "issued_ms": NOW_MS}
@@ -133,7 +133,7 @@ def build_order_vectors() -> list[Vector]:
         make_accepted().from_seller("bill", **invoice, lines=partial).from_seller("bill", **second_invoice),
     )
     credited = invoiced.from_buyer("cancel").from_seller("credit", number="G1", issued_ms=NOW_MS, bill="R1")
-    add_case("credited", "what was called off", credited)
+    add_case("credited", "what was canceled", credited)
     add_case(
         "after a step that broke a rule",
         "it is in the history",
@@ -154,7 +154,7 @@ def build_order_vectors() -> list[Vector]:
     add_rejected(
         "accepted before it was ordered", "too early", "wrong_turn", make_quoted().from_seller("accept", number="1")
     )
-    add_rejected("called off when it is on its way", "too late", "wrong_turn", make_shipped().from_buyer("cancel"))
+    add_rejected("canceled when it is on its way", "too late", "wrong_turn", make_shipped().from_buyer("cancel"))
     add_rejected("quoted when it was accepted", "too late", "wrong_turn", make_accepted().from_seller("quote", **QUOTE))
     add_rejected("an earlier quote", "not the latest", "wrong_quote", make_ordered(quote=bytes(32)))
     add_rejected("another sum", "a cent less", "wrong_sum", make_ordered(total_minor=TOTAL - 1))
@@ -204,7 +204,7 @@ def build_order_vectors() -> list[Vector]:
     )
     by_cleo = make_message("cleo key 0", author=CLEO, to=[BERT], body={"step": "say", "text": "For me too"})
     add_rejected(
-        "somebody else",
+        "someone else",
         "not of this order",
         "not_a_party",
         make_quoted().append_message(by_cleo, "3 say, another", CLEO),

@@ -102,7 +102,7 @@ def build_state_proof_vectors() -> list[Vector]:
     anna, nobody = MEMBER_PREFIX + make_member_id("anna"), MEMBER_PREFIX + make_bytes("nobody", 20)
     fee = five.make_step(0, FEE_KEY)
     add_case("no steps", "the charter's state is known whole", [])
-    add_case("one page", "the fee, a member, and somebody who is none", [five.make_step(0, FEE_KEY, anna, nobody)])
+    add_case("one page", "the fee, a member, and someone who is none", [five.make_step(0, FEE_KEY, anna, nobody)])
     few = ("anna", "bert", "cleo", "dora")
     add_case("four of five tellers", "a quorum", [five.make_step(0, FEE_KEY, signers=few)])
     add_case("three of five tellers", "one too few", [five.make_step(0, FEE_KEY, signers=few[:3])], "not_enough_finals")

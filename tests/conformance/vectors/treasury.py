@@ -122,7 +122,7 @@ def build_treasury_vectors() -> list[Vector]:
         }
         vectors.append(
             make_vector(
-                name, description, "witnessed", office="treasurer", about=A.hex(), since_ms=500, said=countersignatures
+                name, description, "witnessed", office="treasurer", about=A.hex(), since_ms=500, data=countersignatures
             )
         )
 

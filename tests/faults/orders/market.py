@@ -194,7 +194,7 @@ class SimulatedMarket:
             order_operations.submit_order_event,
             order=placed.thread_id.hex(),
             step=step.value,
-            said=fields,
+            data=fields,
             side=side.value,
         )
 
@@ -416,7 +416,7 @@ class SimulatedMarket:
         for placed in self.orders:
             order = order_handlers.reduce_thread(self._merge_messages(placed))
             for line in () if order is None else order.lines:
-                quantities[placed.seller, line.quoted["sku"]] += line.accepted - line.called_off - line.taken_back
+                quantities[placed.seller, line.quoted["sku"]] += line.accepted - line.canceled - line.taken_back
         return quantities
 
     def _merge_messages(self, placed: PlacedOrder) -> MessageThread:

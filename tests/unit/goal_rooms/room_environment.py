@@ -42,7 +42,7 @@ class RoomEnvironment:
     def perform(self, name: str, room: str, action: str, fields: Mapping[str, Any] | None = None, seat: int = 0) -> Any:
         """Perform a room action and deliver the resulting messages."""
         return self.post.execute(
-            name, room_operations.perform_room_action, room=room, act=action, said=fields or {}, seat=seat
+            name, room_operations.perform_room_action, room=room, act=action, data=fields or {}, seat=seat
         )
 
     def invite(self, name: str, room: str, **invitee: Any) -> Any:

@@ -90,6 +90,6 @@ def test_guest_email_can_be_set_only_once(room_env: RoomEnvironment) -> None:
             set_email(invalid_email)
     assert set_email(" greta@example.org ")["email"] == "greta@example.org"
     with pytest.raises(InvalidInputError, match="already"):
-        set_email("somebody@example.org")
+        set_email("someone@example.org")
     with pytest.raises(NodeError, match="not a valid email address"):
         open_guest_room(room_env, email="nonsense")

@@ -35,7 +35,7 @@ def room_env(tmp_path: Path) -> Iterator[RoomEnvironment]:
 def set_up_seller(house: RoomEnvironment, name: str) -> None:
     house.net.run_operation(name, inventory_operations.add_listing, sku="panel", listing=PANEL, quantity_milli=50_000)
     house.net.run_operation(
-        name, shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 0, "currency": "EUR"}
+        name, shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
     )
 
 
@@ -55,7 +55,7 @@ def attach_order(house: RoomEnvironment, name: str, room: str, order: str, **opt
 
 def ship_order(house: RoomEnvironment, order: str) -> None:
     house.post.execute(
-        "solar", order_operations.submit_order_event, order=order, step="parcel", said={"lines": [[0, 2]]}
+        "solar", order_operations.submit_order_event, order=order, step="parcel", data={"lines": [[0, 2]]}
     )
 
 

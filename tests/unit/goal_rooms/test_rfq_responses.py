@@ -107,14 +107,14 @@ def test_response_after_room_is_closed_starts_a_new_room(room_env: RoomEnvironme
 
 
 def test_help_is_requested_and_offered(room_env: RoomEnvironment) -> None:
-    publish_rfq(room_env, what="somebody who connects our till", kind="help")
+    publish_rfq(room_env, what="someone who connects our till", kind="help")
     publish_rfq(room_env, "expert", what="connecting tills", kind="offer")
     requests = room_env.net.run_operation("solar", rfq_operations.list_rfqs)["wanted"]
     assert {(item["title"], item["kind"]) for item in requests} == {
-        ("somebody who connects our till", "help"),
+        ("someone who connects our till", "help"),
         ("connecting tills", "offer"),
     }
-    send_response(room_env, "expert", "On Monday", wish="somebody", kind="help")
+    send_response(room_env, "expert", "On Monday", wish="someone", kind="help")
     view = room_env.post.execute("bakery", rfq_responses.open_room_from_responses, answers=["expert"])
     assert (view["talk"], [item["role"] for item in view["people"]]) == ([], ["buyer", "expert"])
     with pytest.raises(InvalidInputError, match="is offering this help"):

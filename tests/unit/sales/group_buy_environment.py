@@ -70,7 +70,7 @@ def create_environment(folder: Path, *extra_members: str) -> GroupBuyEnvironment
     post.publish_contacts()
     net.run_operation("anna", inventory_operations.add_listing, sku="oil", listing=OIL, quantity_milli=9_000)
     net.run_operation(
-        "anna", shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 500, "currency": "EUR"}
+        "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 500, "currency": "EUR"}
     )
     for name in ("bert", "cora", "dora"):
         net.run_operation(

@@ -35,7 +35,7 @@ class OrderEnvironment:
 
     def send_event(self, name: str, order: str, step: str, **fields: Any) -> Any:
         """Send an order event as the named member."""
-        return self.post.execute(name, order_operations.submit_order_event, order=order, step=step, said=fields)
+        return self.post.execute(name, order_operations.submit_order_event, order=order, step=step, data=fields)
 
     def view_order(self, name: str, order: str) -> Any:
         """Return an order as the named member sees it."""
@@ -58,6 +58,6 @@ def create_environment(folder: Path, *, auto_accept: bool = True) -> OrderEnviro
     for sku, listing in (("flour", FLOUR), ("salt", SALT)):
         net.run_operation("anna", inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=50_000)
     net.run_operation(
-        "anna", shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 0, "currency": "EUR"}
+        "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"}
     )
     return OrderEnvironment(net, post)

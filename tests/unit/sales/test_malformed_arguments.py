@@ -51,13 +51,13 @@ INVOICE_SETTING_NAMES = (
     "exports",
 )
 VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
-    "delivery.list": {},
-    "delivery.remove": {"way": "parcel"},
-    "delivery.set": {"way": "parcel", "said": {"fee_minor": 1, "currency": "EUR"}},
+    "shipping.list": {},
+    "shipping.remove": {"way": "parcel"},
+    "shipping.set": {"way": "parcel", "data": {"fee_minor": 1, "currency": "EUR"}},
     "discount.list": {},
     "discount.remove": {"name": "a"},
     "discount.set": {"name": "a", "members": [], "skus": ["a"], "on_steps": False, "percent": "5", "until": ""},
-    "mail.list": {},
+    "outbox.list": {},
     "order.buy": {
         "member": "anna",
         "items": [["flour", 1]],
@@ -65,7 +65,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
         "person": {"name": "x", "vat_id": "", "peppol": "", "place": {}, "email": "a@b.c"},
         "agreed": {"max_minor": 1, "currency": "EUR", "way": ""},
     },
-    "order.do": {"order": "", "step": "say", "said": {"text": "a"}, "side": "seller", "stands": 3},
+    "order.do": {"order": "", "step": "say", "data": {"text": "a"}, "side": "seller", "stands": 3},
     "order.erase": {"order": ""},
     "order.list": {"side": "seller", "waiting": False, "show": "all", "text": "a", "limit": 5, "offset": 0},
     "order.paper": {"order": "", "paper": "invoice", "number": "", "side": ""},
@@ -74,20 +74,31 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "order.seen": {"order": "", "side": ""},
     "order.show": {"order": "", "side": ""},
     "order.table": {"side": "seller", "show": "all", "text": "", "limit": 5, "offset": 0},
-    "papers.set": {"said": dict.fromkeys(INVOICE_SETTING_NAMES, "")},
-    "papers.show": {},
-    "pool.close": {"pool": "a", "off": False},
-    "pool.join": {"pool": "a", "pieces": 1},
-    "pool.leave": {"pool": "a"},
-    "pool.list": {},
-    "pool.open": {"member": "anna", "sku": "flour", "days": 14, "least": 1, "pieces": 1, "most": 0, "price_each": ""},
-    "pool.show": {"pool": "a"},
+    "invoice_settings.set": {"data": dict.fromkeys(INVOICE_SETTING_NAMES, "")},
+    "invoice_settings.show": {},
+    "group_buy.close": {"pool": "a", "off": False},
+    "group_buy.join": {"pool": "a", "pieces": 1},
+    "group_buy.leave": {"pool": "a"},
+    "group_buy.list": {},
+    "group_buy.open": {
+        "member": "anna",
+        "sku": "flour",
+        "days": 14,
+        "least": 1,
+        "pieces": 1,
+        "most": 0,
+        "price_each": "",
+    },
+    "group_buy.show": {"pool": "a"},
     "reply.keep": {"name": "a", "text": "b"},
     "reply.list": {},
     "reply.remove": {"name": "a"},
-    "tour.list": {},
-    "tour.remove": {"name": "van"},
-    "tour.set": {"name": "van", "said": {"fee_minor": 1, "currency": "EUR", "within_m": 5, "countries": ["CH"]}},
+    "pickup_route.list": {},
+    "pickup_route.remove": {"name": "van"},
+    "pickup_route.set": {
+        "name": "van",
+        "data": {"fee_minor": 1, "currency": "EUR", "within_m": 5, "countries": ["CH"]},
+    },
 }
 """Well-formed arguments for each operation. An empty "order" is filled in by the test."""
 
@@ -154,7 +165,7 @@ def test_every_operation_is_covered() -> None:
 def test_malformed_arguments_give_a_clear_error(
     order_env: OrderEnvironment, orders: tuple[str, str], operation: str
 ) -> None:
-    name = "bert" if operation in ("order.buy", "pool.open") else "anna"
+    name = "bert" if operation in ("order.buy", "group_buy.open") else "anna"
     valid = VALID_ARGUMENTS[operation] | ({"order": orders[1]} if "order" in VALID_ARGUMENTS[operation] else {})
     messages = [try_operation(order_env, name, operation, item) for item in mutate_arguments(valid)]
     assert any("Invalid request" in item for item in messages)
@@ -172,7 +183,7 @@ def test_malformed_event_fields_give_a_clear_error(
         for side, name in (("seller", "anna"), ("buyer", "bert")):
             arguments = {"order": order, "side": side, "step": step}
             messages = [
-                try_operation(order_env, name, "order.do", arguments | {"said": item})
+                try_operation(order_env, name, "order.do", arguments | {"data": item})
                 for item in mutate_arguments(valid)
             ]
             assert all(item[-1:] in ".!?" for item in messages)

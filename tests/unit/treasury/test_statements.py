@@ -84,7 +84,7 @@ def test_all_nodes_compute_the_same_balanced_statements(post: FakeTransport) -> 
 
 def test_centrally_billed_order_cannot_be_paid_separately(post: FakeTransport) -> None:
     net = post.net
-    net.run_operation("anna", invoice_operations.update_invoice_settings, said={"iban": "DE89370400440532013000"})
+    net.run_operation("anna", invoice_operations.update_invoice_settings, data={"iban": "DE89370400440532013000"})
     order = complete_order(post, "anna", "bert", 2)
     details = net.run_operation("bert", order_operations.show_order, order=order)
     assert (details["on_bill"], details["bill_month"]) == (True, 202701)
@@ -104,7 +104,7 @@ def test_centrally_billed_order_cannot_be_paid_separately(post: FakeTransport) -
         order=order,
         side="seller",
         step="paid",
-        said={"amount_minor": 2_140},
+        data={"amount_minor": 2_140},
     )
     publish_all_accounts(post)
     assert get_balances(post) == {"anna": -40, "bert": 0}, "only the fee remains after a direct payment"
@@ -191,7 +191,7 @@ def test_partial_payment_requires_member_and_month(post: FakeTransport, what: st
 def test_storefront_commission_appears_on_both_statements(post: FakeTransport, by_guest: bool) -> None:
     """Anna's flour is sold through bert's storefront, to cara or to a guest on bert's node."""
     net, bert = post.net, post.net["bert"].member_id
-    post.execute("anna", licenses.grant_license, said={"commission_bp": 1_000})
+    post.execute("anna", licenses.grant_license, data={"commission_bp": 1_000})
     via = {"via": {"member": bert, "storefront": "corner"}}
 
     def place_order(tables: Transaction, core: NodeContext) -> tuple[Any, PostCommit]:

@@ -146,5 +146,5 @@ async def _open_room(node: RunningNode) -> str:
         ("next", {"title": "A roof"}),
         ("propose", goal),
     ):
-        await node.perform(goal_rooms.operations.perform_room_action, **room, act=action, said=fields)
+        await node.perform(goal_rooms.operations.perform_room_action, **room, act=action, data=fields)
     return str(opened["link"])

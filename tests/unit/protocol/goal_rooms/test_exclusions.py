@@ -103,7 +103,7 @@ def test_repeated_key_change_keeps_previously_seen_entries() -> None:
     own = replica.write_entry(SELLER, COMMENT)
     replica.write_entry(SELLER, NEW_KEY, epoch=NEXT_KEY_EPOCH)
     thief.write_entry(SELLER, NEW_KEY, epoch=NEXT_KEY_EPOCH)
-    stolen = late.write_entry(SELLER, {"do": "say", "text": "Pay somebody else"})
+    stolen = late.write_entry(SELLER, {"do": "say", "text": "Pay someone else"})
     before = copy_replica(replica)
     replica.merge(thief)
     reduce_incrementally(before, replica)

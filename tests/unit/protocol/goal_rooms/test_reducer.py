@@ -72,7 +72,7 @@ CHANGE_FACTORIES: tuple[Callable[[RoomReplica, int, int], dict[str, Any]], ...] 
         "key": item_key(a + 4),
         "set": {"taken": ("yes", "no")[b % 2]},
     },
-    lambda replica, a, b: {"do": "invite", "who": PARTICIPANTS[a], "name": "Somebody", "role": "seller", "past": "all"},
+    lambda replica, a, b: {"do": "invite", "who": PARTICIPANTS[a], "name": "Someone", "role": "seller", "past": "all"},
     lambda replica, a, b: {"do": "remove", "who": PARTICIPANTS[a], "why": ""},
     lambda replica, a, b: {"do": "leave", "why": ""},
     lambda replica, a, b: {"do": "propose", "terms": (HALF_TERMS, THIRD_TERMS)[b % 2]},

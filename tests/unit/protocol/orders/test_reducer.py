@@ -155,7 +155,7 @@ def test_buyer_can_cancel_only_unshipped_quantities(accepted_order: OrderHarness
     ship(accepted_order, lines=[[0, 4]])
     assert accepted_order.send(OrderSide.BUYER, "cancel", lines=[[0, 3]]) is RejectionReason.TOO_MUCH
     assert accepted_order.send(OrderSide.BUYER, "cancel") is None
-    assert get_line_counts(accepted_order, "called_off") == [2, 2]
+    assert get_line_counts(accepted_order, "canceled") == [2, 2]
     assert get_status(accepted_order) is OrderStatus.SHIPPED
     assert accepted_order.send(OrderSide.BUYER, "cancel") is RejectionReason.WRONG_TURN
 
@@ -431,7 +431,7 @@ def test_random_events_keep_invariants_and_match_reference(prefix_length: int, e
         quantities = {name: getattr(line, name) for name in orders.LINE_COUNTERS}
         assert quantities == {name: other[name] for name in orders.LINE_COUNTERS}
         assert min(quantities.values()) >= 0
-        assert line.accepted - line.called_off >= line.packed >= max(line.received, line.taken_back + line.returning)
+        assert line.accepted - line.canceled >= line.packed >= max(line.received, line.taken_back + line.returning)
         assert (line.unfulfilled >= 0, line.in_transit >= 0, order.get_billable_quantity(line) >= 0) == (
             True,
             True,

@@ -40,7 +40,7 @@ def post(tmp_path: Path) -> Iterator[FakeTransport]:
     add_product(net, "anna", "flour", 250, 10, tax_bp=700, price_steps=[[6, 200]])
     add_product(net, "anna", "yeast", 90, 0)
     add_product(net, "anna", "rolls", 45, 50, minimum=5)
-    net.run_operation("anna", shipping_operations.set_shipping_method, way="Parcel", said=SHIPPING_TERMS)
+    net.run_operation("anna", shipping_operations.set_shipping_method, way="Parcel", data=SHIPPING_TERMS)
     add_product(net, "bert", "lamp", 578, 3)
     add_product(net, "bert", "candle", 120, currency="CHF")
     yield transport
@@ -120,7 +120,7 @@ def test_quote_matches_estimate(post: FakeTransport) -> None:
         "anna",
         shipping_operations.set_shipping_method,
         way="Cargo bike",
-        said={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
+        data={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
     )
     net.run_operation("anna", inventory_operations.set_profile, profile={"name": "Anna", "place": LOCATION})
     cart, where = make_cart(net, ("anna", "flour", 7), ("anna", "rolls", 5)), {"place": LOCATION}

@@ -344,7 +344,7 @@ def test_coop_fee_is_paid_once_by_the_supplier(group_buy_env: GroupBuyEnvironmen
         order=shares,
         side="seller",
         step="parcel",
-        said={"state": "ready"},
+        data={"state": "ready"},
     )
     group_buy_env.do("cora", order_operations.submit_order_event, order=shares, side="buyer", step="receive")
 
@@ -379,7 +379,7 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
             order=thread_id,
             side="seller",
             step="parcel",
-            said={"state": "ready"},
+            data={"state": "ready"},
         )
         group_buy_env.do("bert", order_operations.submit_order_event, order=thread_id, side="seller", step="complete")
     publish_all_accounts(group_buy_env.post)

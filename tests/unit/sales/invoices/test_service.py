@@ -38,7 +38,7 @@ def order_env(tmp_path: Path) -> Iterator[OrderEnvironment]:
 
 
 def update_settings(market: OrderEnvironment, **fields: Any) -> Any:
-    return market.net.run_operation("anna", invoice_operations.update_invoice_settings, said=fields)
+    return market.net.run_operation("anna", invoice_operations.update_invoice_settings, data=fields)
 
 
 def export_document(market: OrderEnvironment, name: str, order: str, kind: str, number: str = "") -> str:
@@ -50,7 +50,7 @@ def export_document(market: OrderEnvironment, name: str, order: str, kind: str, 
 
 
 def list_documents(market: OrderEnvironment, order: str) -> list[tuple[str, str]]:
-    return [(item["paper"], item["number"]) for item in market.view_order("bert", order)["papers"]]
+    return [(item["paper"], item["number"]) for item in market.view_order("bert", order)["documents"]]
 
 
 def test_invoice_includes_seller_and_bank_details(order_env: OrderEnvironment) -> None:
@@ -228,7 +228,7 @@ def test_eu_business_order_is_tax_exempt_and_needs_manual_acceptance(
 ) -> None:
     update_settings(order_env, **INVOICE_SETTINGS, abroad=abroad, peppol="9930:DE136695976")
     order_env.net.run_operation(
-        "bert", invoice_operations.update_invoice_settings, said={"vat_id": "ATU12345678", "peppol": "9914:ATU12345678"}
+        "bert", invoice_operations.update_invoice_settings, data={"vat_id": "ATU12345678", "peppol": "9914:ATU12345678"}
     )
     order = order_env.buy()
     details = order_env.view_order("anna", order)
@@ -264,7 +264,7 @@ def test_invoice_mixes_reverse_charge_and_taxed_lines(order_env: OrderEnvironmen
     order_env.net.run_operation(
         "anna", inventory_operations.add_listing, sku="salt", listing=SALT | {"tags": ["scrap"]}
     )
-    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, said={"vat_id": "DE123456789"})
+    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "DE123456789"})
     order = order_env.buy()
     order_env.send_event("anna", order, "accept")
     order_env.send_event("anna", order, "bill")
@@ -277,7 +277,7 @@ def test_invoice_mixes_reverse_charge_and_taxed_lines(order_env: OrderEnvironmen
 @pytest.mark.parametrize("fields", [{}, {"where": {"vat_id": "ATU12345678"}}])
 def test_erasing_customer_data_removes_the_vat_id(order_env: OrderEnvironment, fields: dict[str, Any]) -> None:
     if not fields:
-        order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, said={"vat_id": "ATU12345678"})
+        order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "ATU12345678"})
     order = order_env.buy(**fields)
     order_env.send_event("anna", order, "bill")
     assert "ATU12345678" in export_document(order_env, "anna", order, "invoice")
@@ -292,7 +292,7 @@ def test_erasing_customer_data_removes_the_vat_id(order_env: OrderEnvironment, f
 @pytest.mark.parametrize("vat_id", ["DE123456789", ""])
 def test_domestic_and_private_buyers_pay_tax(order_env: OrderEnvironment, vat_id: str) -> None:
     update_settings(order_env, **INVOICE_SETTINGS, abroad="goods")
-    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, said={"vat_id": vat_id})
+    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": vat_id})
     details = order_env.view_order("anna", order_env.buy())
     assert (details["status"], details["untaxed"], details["sum"]["total"]["minor"]) == ("accepted", "", 950)
 
@@ -305,7 +305,7 @@ def test_unregistered_seller_invoices_outside_the_scope_of_vat(order_env: OrderE
             sku=sku,
             listing={"title": sku, "price_minor": 100, "currency": "EUR"},
         )
-    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, said={"vat_id": "ATU12345678"})
+    order_env.net.run_operation("bert", invoice_operations.update_invoice_settings, data={"vat_id": "ATU12345678"})
     order = order_env.buy()
     order_env.send_event("anna", order, "bill")
     xml = export_document(order_env, "anna", order, "invoice")

@@ -38,8 +38,8 @@ def post(tmp_path: Path) -> Iterator[FakeTransport]:
     for name in ("anna", "bert"):
         listing = {"title": f"Flour of {name}", "price_minor": 250, "currency": "EUR", "weight_g": 1_000}
         net.run_operation(name, inventory_operations.add_listing, sku="flour", listing=listing, quantity_milli=10_000)
-        net.run_operation(name, shipping_operations.set_shipping_method, way="Parcel", said=SHIPPING_TERMS)
-    net.run_operation("hub", pickup_operations.set_pickup_route, name="cargo bike", said=BIKE)
+        net.run_operation(name, shipping_operations.set_shipping_method, way="Parcel", data=SHIPPING_TERMS)
+    net.run_operation("hub", pickup_operations.set_pickup_route, name="cargo bike", data=BIKE)
     yield transport
     net.close()
 

@@ -35,10 +35,10 @@ class StorefrontEnvironment:
 
     def grant_license(self, seller: str = "anna", **options: Any) -> None:
         """Have a seller license their products, by default to everyone."""
-        terms = {"commission_bp": 1_000, **options.pop("said", {})}
+        terms = {"commission_bp": 1_000, **options.pop("data", {})}
 
         def grant(tables: Transaction, core: NodeContext) -> tuple[Any, PostCommit]:
-            return licenses.grant_license(tables, core, said=terms, **options)
+            return licenses.grant_license(tables, core, data=terms, **options)
 
         self.post.execute(seller, grant)
 
@@ -91,8 +91,8 @@ class StorefrontEnvironment:
 
     def fulfill_order(self, order: str) -> None:
         """Have anna ship and complete an order."""
-        self.post.execute("anna", order_operations.submit_order_event, order=order, step="parcel", said={})
-        self.post.execute("anna", order_operations.submit_order_event, order=order, step="complete", said={})
+        self.post.execute("anna", order_operations.submit_order_event, order=order, step="parcel", data={})
+        self.post.execute("anna", order_operations.submit_order_event, order=order, step="complete", data={})
 
 
 def create_environment(folder: Path) -> StorefrontEnvironment:
@@ -104,7 +104,7 @@ def create_environment(folder: Path) -> StorefrontEnvironment:
     for sku, listing in (("flour", FLOUR | {"category": ["Food", "Flour"]}), ("salt", SALT)):
         net.run_operation("anna", inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=50_000)
     net.run_operation(
-        "anna", shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 500, "currency": "EUR"}
+        "anna", shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 500, "currency": "EUR"}
     )
     net.run_operation(
         "bert",

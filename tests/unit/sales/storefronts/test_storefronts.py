@@ -75,12 +75,12 @@ def test_other_nodes_hide_an_unlicensed_product(
 
 def test_license_expires_and_past_end_date_is_rejected(storefront_env: StorefrontEnvironment) -> None:
     until_ms = storefront_env.net.clock.now_us // 1_000 + 60_000
-    storefront_env.grant_license(said={"until_ms": until_ms})
+    storefront_env.grant_license(data={"until_ms": until_ms})
     storefront_env.add_item("flour")
     storefront_env.net.clock.tick(2)
     assert storefront_env.get_visible_skus("cleo") == {SECTION_NAME: []}
     with pytest.raises(InvalidInputError, match="is in the past"):
-        storefront_env.grant_license(said={"until_ms": until_ms})
+        storefront_env.grant_license(data={"until_ms": until_ms})
 
 
 def test_open_ended_license_is_granted_while_the_clock_advances(
@@ -111,17 +111,17 @@ def test_unnamed_license_does_not_replace_another_members_license(
     ]
     with pytest.raises(InvalidInputError, match="letters or digits"):
         storefront_env.post.execute(
-            "anna", lambda tables, core: licenses.grant_license(tables, core, name="!?", said={})
+            "anna", lambda tables, core: licenses.grant_license(tables, core, name="!?", data={})
         )
 
 
 @pytest.mark.parametrize(
     "scope",
     [
-        {"said": {"category": ["Tools"]}},
-        {"said": {"tag": "organic"}},
-        {"said": {"skus": ["salt"]}},
-        {"said": {"countries": ["FR"]}},
+        {"data": {"category": ["Tools"]}},
+        {"data": {"tag": "organic"}},
+        {"data": {"skus": ["salt"]}},
+        {"data": {"countries": ["FR"]}},
         {"members": ["cleo"]},
     ],
 )
@@ -212,10 +212,10 @@ def test_returned_items_earn_no_commission(storefront_env: StorefrontEnvironment
     order = storefront_env.place_order("cleo")
     storefront_env.fulfill_order(order)
     storefront_env.post.execute(
-        "cleo", order_operations.submit_order_event, order=order, step="return", said={"lines": [[0, 2]]}
+        "cleo", order_operations.submit_order_event, order=order, step="return", data={"lines": [[0, 2]]}
     )
     storefront_env.post.execute(
-        "anna", order_operations.submit_order_event, order=order, step="take_back", said={"lines": [[0, 2]]}
+        "anna", order_operations.submit_order_event, order=order, step="take_back", data={"lines": [[0, 2]]}
     )
     assert get_commissions(storefront_env) == [("anna", 0, 47)]
 
@@ -230,7 +230,7 @@ def test_license_revoked_after_the_quote_still_applies(storefront_env: Storefron
     storefront_env.grant_license(name="For all")
     order = storefront_env.place_order("cleo", agreed=None)
     storefront_env.revoke_license("For all")
-    storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, step="order", said={})
+    storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, step="order", data={})
     assert get_commissions(storefront_env) == [("anna", 94, 0)]
 
 
@@ -240,7 +240,7 @@ def test_revoked_license_does_not_apply_after_the_quote_expires(storefront_env: 
     storefront_env.revoke_license("For all")
     storefront_env.net.clock.tick(QUOTE_TTL_MS / MINUTE_MS + 1)
     for _ in range(2):  # The first attempt yields a new quote without the commission.
-        storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, step="order", said={})
+        storefront_env.post.execute("cleo", order_operations.submit_order_event, order=order, step="order", data={})
     assert storefront_env.net.run_operation("cleo", order_operations.show_order, order=order)["status"] == "accepted"
     assert get_commissions(storefront_env) == []
 
@@ -260,8 +260,8 @@ def test_storefront_shows_sellers_current_price_and_stock(storefront_env: Storef
 
 
 def test_only_the_highest_matching_commission_applies(storefront_env: StorefrontEnvironment) -> None:
-    storefront_env.grant_license(name="All", said={"commission_bp": 300})
-    storefront_env.grant_license(name="Flour", said={"commission_bp": 2_000, "category": ["Food"]})
+    storefront_env.grant_license(name="All", data={"commission_bp": 300})
+    storefront_env.grant_license(name="Flour", data={"commission_bp": 2_000, "category": ["Food"]})
     storefront_env.place_order("cleo", ("flour", 4), ("salt", 10))
     # 20 % of 9.35 net, plus 3 % of 8.40 net (10.00 including 19 % tax).
     assert get_commissions(storefront_env) == [("anna", 187 + 25, 0)]
@@ -329,7 +329,7 @@ def test_sections_keep_their_order_and_products(storefront_env: StorefrontEnviro
             {"front": STOREFRONT_KEY, "section": SECTION_NAME, "member": "anna", "sku": "flour"},
             "is not in this section",
         ),
-        (licenses.grant_license, {"members": ["bert"], "said": {}}, "your own products"),
+        (licenses.grant_license, {"members": ["bert"], "data": {}}, "your own products"),
         (licenses.revoke_license, {"name": "x"}, "not granted a license with this name"),
         (licenses.request_license, {"member": "bert"}, "your own products"),
         (storefront_operations.set_storefront, {"name": "Corner", "color": "green"}, "six hex digits"),

@@ -303,7 +303,7 @@ async def test_conflicting_edit_is_shown_and_resolved(room_coop: RoomEnvironment
         room_operations.perform_room_action,
         room=room,
         act="task",
-        said={"key": task["key"], "title": "Flat roof"},
+        data={"key": task["key"], "title": "Flat roof"},
     )
     room_coop.perform("solar", room, "task", {"key": task["key"], "title": "Steep roof"})
     (task,) = room_coop.view_room("bakery", room)["tasks"]
@@ -334,7 +334,7 @@ async def test_editing_one_field_keeps_concurrent_changes(room: str, bakery: Adm
         ("task", {"key": task, "title": "Flat roof", "who": "solar"}),
         ("scenario", {"key": scenario, "rows": ["price = 9"]}),
     ):
-        await bakery.node.perform(room_operations.perform_room_action, room=room, act=action, said=fields)
+        await bakery.node.perform(room_operations.perform_room_action, room=room, act=action, data=fields)
     task_before = {"was-title": "Roof", "was-text": "The old one", "was-who": "", "was-state": "open", "was-due": ""}
     await submit_action(
         bakery, room, "task", key=task, title="Roof", text="The old one", who="", due="", state="doing", **task_before

@@ -63,17 +63,19 @@ async def create_order(node: RunningNode) -> str:
 
 
 async def apply_order_action(node: RunningNode, order: str, step: str, **data: Any) -> None:
-    await node.perform(order_operations.submit_order_event, order=order, step=step, said=data, side="seller")
+    await node.perform(order_operations.submit_order_event, order=order, step=step, data=data, side="seller")
 
 
 async def latest_document_number(node: RunningNode, order: str, kind: str) -> str:
     """Return the number of the latest document of a kind. It starts with the year."""
-    documents = (await node.perform(order_operations.show_order, order=order))["papers"]
+    documents = (await node.perform(order_operations.show_order, order=order))["documents"]
     return str([document["number"] for document in documents if document["paper"] == kind][-1])
 
 
 async def save_invoice_settings(member: AdminSession, **fields: str) -> Any:
-    return await member.post_form("/admin/invoice-settings", **({"name": "Mill GmbH", "days": "14", "iban": IBAN} | fields))
+    return await member.post_form(
+        "/admin/invoice-settings", **({"name": "Mill GmbH", "days": "14", "iban": IBAN} | fields)
+    )
 
 
 async def test_invoice_is_available_as_page_and_ubl(member: AdminSession) -> None:

@@ -20,7 +20,7 @@ async def bakery(tmp_path: Path) -> AsyncIterator[RunningNode]:
     """A node in a co-op where a mill requests help and an expert offers it."""
     local_coop = LocalCoop(tmp_path)
     _, mill, expert = local_coop.create("Bakery", "Mill", "Expert")
-    mill.run_operation(rfq_operations.add_rfq, what="somebody who connects our till", kind="help", where="Basel")
+    mill.run_operation(rfq_operations.add_rfq, what="someone who connects our till", kind="help", where="Basel")
     expert.run_operation(rfq_operations.add_rfq, what="connecting tills", kind="offer", days=30)
     local_coop.sync()
     async with running_node(local_coop.shops[0]) as server:
@@ -60,7 +60,7 @@ async def test_member_responds_and_requests_help(bakery: RunningNode) -> None:
     assert "Send response" in page.text
     assert "Request this help" in page.text
     fields = {str(single["name"]): str(single["value"]) for tag, single in page.tags if single.get("type") == "hidden"}
-    form = {"member": "Mill", "wish": "somebody", "kind": "help", "text": "On Monday"}
+    form = {"member": "Mill", "wish": "someone", "kind": "help", "text": "On Monday"}
     assert (await member.post_form("/admin/rfqs/answer", **form)).headers["Location"] == "/rfqs?done=answered"
     assert "On Monday" in parse_page(await member.get("/admin/rfqs")).text
     field = await member.post_form("/admin/rfqs/ask", members=fields["members"], title=fields["title"], goal="A till")

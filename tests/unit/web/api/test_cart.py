@@ -72,7 +72,7 @@ async def test_client_orders_tracks_and_cancels(shop: RunningNode) -> None:
     assert await post_json(shop, "checkout", body) == result, "checkout is idempotent"
     assert (await shop.perform(order_operations.list_orders))["total"] == 1
     updated = await post_json(
-        shop, f"orders/{ORDER_TOKEN}", {"order": order["thread"], "step": "cancel", "said": {"why": "Too much"}}
+        shop, f"orders/{ORDER_TOKEN}", {"order": order["thread"], "step": "cancel", "data": {"why": "Too much"}}
     )
     assert updated["orders"][0]["status"] == "cancelled"
     assert (await shop.json(f"/api/v1/orders/{ORDER_TOKEN}"))["orders"][0]["history"][-1]["text"] == "Too much"
@@ -84,8 +84,8 @@ async def test_quote_awaits_confirmation_without_price_limit(shop: RunningNode) 
     (order,) = result["orders"]
     assert (order["status"], order["waits_for"]) == ("quoted", "order")
     data = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
-    step = {"order": order["thread"], "step": "order", "said": data}
-    problem = await post_json(shop, f"orders/{result['link']}", step | {"said": data | {"total_minor": 1}}, 400)
+    step = {"order": order["thread"], "step": "order", "data": data}
+    problem = await post_json(shop, f"orders/{result['link']}", step | {"data": data | {"total_minor": 1}}, 400)
     assert problem["type"].endswith("wrong_sum")
     assert (await post_json(shop, f"orders/{result['link']}", step))["orders"][0]["status"] == "accepted"
 
@@ -95,23 +95,25 @@ async def test_duplicate_confirmation_orders_once(shop: RunningNode) -> None:
     result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 2))
     (order,) = result["orders"]
     data = {"quote": order["quote"]["id"], "delivery": 0, "total_minor": 320}
-    step = {"order": order["thread"], "step": "order", "said": data}
+    step = {"order": order["thread"], "step": "order", "data": data}
     first, second = [await post_json(shop, f"orders/{result['link']}", step) for _ in range(2)]
     assert first == second
 
 
 async def test_shipping_requires_an_address(shop: RunningNode) -> None:
     await shop.perform(
-        shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 100, "currency": "EUR"}
+        shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 100, "currency": "EUR"}
     )
     members, max_total = await member_ids(shop), {"minor": 1_000, "currency": "EUR"}
-    (pickup_order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total)))["orders"]
+    (pickup_order,) = (await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total)))[
+        "orders"
+    ]
     assert (pickup_order["status"], pickup_order["total"]["minor"]) == ("accepted", 160)
     result = await post_json(shop, "checkout", checkout_body(members[MILL], "w1", 1, most=max_total, way="parcel"))
     (quoted_order,) = result["orders"]
     assert quoted_order["status"] == "quoted"
     data = {"quote": quoted_order["quote"]["id"], "delivery": 0, "total_minor": 260}
-    body = {"order": quoted_order["thread"], "step": "order", "said": data}
+    body = {"order": quoted_order["thread"], "step": "order", "data": data}
     assert "no shipping address" in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
 
 
@@ -128,7 +130,7 @@ async def test_invalid_order_action_returns_reason(shop: RunningNode) -> None:
         ("cancel", {"step": "say", "text": "Hello"}, "unknown field 'step'"),
         ("say", {"text": "Hello", "more": 1.5}, "unknown field 'more'"),
     ):
-        body = {"order": order["thread"], "step": step, "said": data}
+        body = {"order": order["thread"], "step": step, "data": data}
         assert expected in (await post_json(shop, f"orders/{result['link']}", body, 400))["detail"]
     assert len((await shop.json(f"/api/v1/orders/{result['link']}"))["orders"][0]["history"]) == 2
 

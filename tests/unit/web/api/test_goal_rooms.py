@@ -38,7 +38,7 @@ async def test_guest_opens_a_room_and_adds_a_task(node: RunningNode) -> None:
     assert opened["page"] == f"{node.url}/room/{link}"
     assert (opened["role"], [entry["name"] for entry in opened["people"]]) == ("buyer", ["Gil", "Solar"])
     updated = await post_json(
-        node, f"/{link}", {"act": "task", "said": {"title": "Look at the oven", "due": "2031-01-02"}}
+        node, f"/{link}", {"act": "task", "data": {"title": "Look at the oven", "due": "2031-01-02"}}
     )
     assert updated["tasks"][0]["title"] == "Look at the oven"
     detail = await node.json(f"/api/v1/rooms/{link}")
@@ -52,7 +52,7 @@ async def test_guest_opens_a_room_and_adds_a_task(node: RunningNode) -> None:
 async def test_member_calendar_has_a_private_url(node: RunningNode) -> None:
     opened = await node.perform(goal_rooms.operations.open_room, title="Energy")
     task = {"title": "Bake", "due": "2031-01-02"}
-    await node.perform(goal_rooms.operations.perform_room_action, room=opened["room"], act="task", said=task)
+    await node.perform(goal_rooms.operations.perform_room_action, room=opened["room"], act="task", data=task)
     path = (await node.perform(goal_rooms.calendar.get_calendar_url))["path"]
     assert "SUMMARY:Bake" in (await node.get(path)).text
     assert (await node.get("/calendar/x.ics")).status == 404
@@ -64,10 +64,10 @@ async def test_member_calendar_has_a_private_url(node: RunningNode) -> None:
         ("", ROOM_REQUEST | {"name": ""}, 400),
         ("", ROOM_REQUEST | {"invite": ["Nobody"]}, 404),
         ("", ROOM_REQUEST | {"goal": {"goal": "x", "measures": 5}}, 400),
-        ("/none", {"act": "say", "said": {"text": "x"}}, 404),
+        ("/none", {"act": "say", "data": {"text": "x"}}, 404),
         ("/{link}", {"act": "dance"}, 404),
         ("/{link}", {"act": "say"}, 400),
-        ("/{link}", {"act": "say", "said": {"text": 5}}, 400),
+        ("/{link}", {"act": "say", "data": {"text": 5}}, 400),
     ],
 )
 async def test_invalid_request_is_rejected(node: RunningNode, path: str, body: Any, status: int) -> None:

@@ -84,7 +84,7 @@ async def test_shipping_methods_depend_on_buyer_location(shop: RunningNode) -> N
     await shop.perform(
         shipping_operations.set_shipping_method,
         way="Cargo bike",
-        said={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
+        data={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
     )
     await shop.wait_for_index()
     guest, members = GuestBrowser(shop), await member_ids(shop)
@@ -145,7 +145,7 @@ async def test_price_increase_requires_buyer_confirmation(shop: RunningNode) -> 
 )
 async def test_missing_field_shows_error_and_keeps_input(shop: RunningNode, field: str, expected: str) -> None:
     await shop.perform(
-        shipping_operations.set_shipping_method, way="Parcel", said={"fee_minor": 490, "currency": "EUR"}
+        shipping_operations.set_shipping_method, way="Parcel", data={"fee_minor": 490, "currency": "EUR"}
     )
     guest, members = GuestBrowser(shop), await member_ids(shop)
     await guest.add_to_cart((members[MILL], "w1", 2))
@@ -244,12 +244,12 @@ async def test_consolidated_delivery_is_offered_when_cheaper(tmp_path: Path, mon
     mill, _, corner = coop.shops
     for seller in (mill, corner):
         seller.run_operation(
-            shipping_operations.set_shipping_method, way="Parcel", said={"fee_minor": 690, "currency": "EUR"}
+            shipping_operations.set_shipping_method, way="Parcel", data={"fee_minor": 690, "currency": "EUR"}
         )
     mill.run_operation(
         pickup_operations.set_pickup_route,
         name="bike",
-        said={"fee_minor": 200, "per_stop_minor": 50, "currency": "EUR"},
+        data={"fee_minor": 200, "per_stop_minor": 50, "currency": "EUR"},
     )
     coop.sync()
     async with running_node(mill) as shop:

@@ -34,7 +34,7 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
             stock_record("flour", quantity_milli=9_000, updated_at_ms=1),
         ]
     )
-    anna.run_operation(shipping_operations.set_shipping_method, way="parcel", said={"fee_minor": 0, "currency": "EUR"})
+    anna.run_operation(shipping_operations.set_shipping_method, way="parcel", data={"fee_minor": 0, "currency": "EUR"})
     anna.run_operation(discount_operations.set_discount, name=DISCOUNT_NAME, percent="10")
     local_coop.sync()
     yield local_coop

@@ -50,7 +50,7 @@ async def list_orders(shop: RunningNode, side: str = "seller") -> list[dict[str,
 
 async def seller_action(shop: RunningNode, step: str, **data: Any) -> None:
     (order,) = await list_orders(shop)
-    await shop.perform(order_operations.submit_order_event, order=order["thread"], step=step, side="seller", said=data)
+    await shop.perform(order_operations.submit_order_event, order=order["thread"], step=step, side="seller", data=data)
 
 
 async def test_order_page_requires_the_access_token(shop: RunningNode) -> None:

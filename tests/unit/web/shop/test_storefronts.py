@@ -32,7 +32,7 @@ def coop(tmp_path: Path) -> LocalCoop:
     coop = create_default_coop(tmp_path)
     mill, _, corner = coop.shops
     for shop in (mill, corner):
-        shop.run_operation(licenses.grant_license, said={"commission_bp": 1_000})
+        shop.run_operation(licenses.grant_license, data={"commission_bp": 1_000})
     coop.sync()
     corner.run_operation(
         storefront_operations.set_storefront, name="Good things", text="Found for you.", color="#ffee00"
