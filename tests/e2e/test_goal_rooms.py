@@ -71,9 +71,9 @@ async def agree_on_goal(page: Page, room: str, sellers: list[ShopProcess]) -> No
     """Have the bakery propose a metric for the goal and the sellers agree to it."""
     goal = page.locator("#goal")
     await goal.get_by_text("Propose a change").click()
-    await goal.get_by_label("Metric").first.fill("Energy")
-    await goal.get_by_label("Unit").first.fill("kWh")
-    await goal.get_by_label("Current").first.fill("5200")
+    await goal.get_by_role("textbox", name="Metric").first.fill("Energy")
+    await goal.get_by_role("textbox", name="Unit").first.fill("kWh")
+    await goal.get_by_role("textbox", name="Current").first.fill("5200")
     await goal.get_by_label("Target", exact=True).first.fill("2600")
     await goal.get_by_role("button", name="Propose and approve").click()
     for shop in sellers:
@@ -87,7 +87,7 @@ async def agree_on_goal(page: Page, room: str, sellers: list[ShopProcess]) -> No
 async def buy_plan_items(page: Page, room_url: str) -> None:
     """Have the bakery buy the plan's items from two sellers and link both orders to the plan."""
     await page.get_by_text("Add task").click()
-    await page.get_by_label("Task").fill("Mount it all")
+    await page.locator("#task").get_by_label("Task", exact=True).fill("Mount it all")
     await page.get_by_label("Items to buy").fill("1 solar panel 430 W\n1 heat pump for hot water")
     await page.locator("#task").get_by_role("button", name="Save").click()
     await page.get_by_role("button", name="Find products for this plan").click()
