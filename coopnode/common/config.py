@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 import tomllib
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from difflib import get_close_matches
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
@@ -32,6 +32,7 @@ MAX_REQUESTS_PER_MINUTE = 1_000_000
 MAX_WORKERS = 64
 MAX_GUESTS_PER_HOUR = 100_000
 MAX_GUEST_DAYS = 3_650
+_FILE_HEADER = "# coopnode settings. See the configuration reference in the documentation.\n\n"
 _SELLERS_URL_PATTERN = re.compile(r"https?://\*\.[a-z0-9.-]+(?::[0-9]{1,5})?")
 _SMART_QUOTES = ("\u201c", "\u201d", "\u201e", "\u2018", "\u2019", "\u00ab")
 """Typographic quotes that word processors substitute for straight ones."""
@@ -306,28 +307,25 @@ def is_email_address(text: str) -> bool:
 
 def save_config(path: Path, config: NodeConfig) -> None:
     """Write all settings to the file."""
-    lines = ["# coopnode settings. See the configuration reference in the documentation.", ""]
-    for setting in fields(NodeConfig):
-        value = getattr(config, setting.name)
-        lines.append(f"{setting.name} = {format_toml_value(value)}")
-    write_durably(path, ("\n".join(lines) + "\n").encode(), mode=0o644)
+    _write_settings(path, _FILE_HEADER, asdict(config))
 
 
 def update_setting(path: Path, name: str, value: Any) -> None:
-    """Write one setting, leaving the other lines of the file unchanged and ignoring the environment."""
-    new_line = f"{name} = {format_toml_value(value)}"
-    lines = path.read_text("utf-8-sig").splitlines() if path.exists() else []
-    other_lines = [line for line in lines if not re.match(rf"{name}\s*=", line)]
-    write_durably(path, ("\n".join([*other_lines, new_line]) + "\n").encode(), mode=0o644)
+    """Write one setting, keeping the file's comments and layout and ignoring the environment."""
+    _write_settings(path, path.read_text("utf-8-sig") if path.exists() else "", {name: value})
 
 
-def format_toml_value(value: Any) -> str:
-    """Format a setting's value as TOML."""
-    if isinstance(value, tuple):
-        return f"[{', '.join(map(_quote_string, value))}]"
-    if isinstance(value, bool):
-        return str(value).lower()
-    return repr(value) if isinstance(value, int) else _quote_string(value)
+def _write_settings(path: Path, text: str, values: dict[str, Any]) -> None:
+    """Set `values` in the TOML document `text` and write the result to the file."""
+    import tomlkit  # imported on first use to keep startup fast
+
+    try:
+        document = tomlkit.parse(text)
+    except tomlkit.exceptions.TOMLKitError:
+        _read_toml(path)  # raises NodeError with the offending line
+        raise
+    document.update(values)
+    write_durably(path, document.as_string().encode(), mode=0o644)
 
 
 _TYPE_DESCRIPTIONS = {
@@ -412,11 +410,3 @@ def _parse_env_value(name: str, expected_type: type, text: str) -> Any:
     if expected_type is int and text.isascii() and text.isdigit():
         return int(text)
     raise NodeError(f"{ENV_PREFIX}{name.upper()} must be {_TYPE_DESCRIPTIONS[expected_type]}, not {text!r}.")
-
-
-def _quote_string(text: str) -> str:
-    escaped = "".join(
-        f"\\u{ord(char):04x}" if ord(char) < 32 or ord(char) == 127 else "\\" + char if char in '"\\' else char
-        for char in text
-    )
-    return f'"{escaped}"'

@@ -158,6 +158,21 @@ def test_file_with_bom_and_crlf_is_read(tmp_path: Path) -> None:
     assert config.load_config(path) == NodeConfig(name="Mill", port=2)
 
 
+def test_update_keeps_comments_and_order(tmp_path: Path) -> None:
+    path = tmp_path / "config.toml"
+    path.write_text('# Ours\nport = 1  # behind the proxy\nname = "Mill"')
+    config.update_setting(path, "port", 2)
+    config.update_setting(path, "replica_members", ("Ada",))
+    assert path.read_text() == '# Ours\nport = 2  # behind the proxy\nname = "Mill"\nreplica_members = ["Ada"]\n'
+
+
+def test_control_characters_round_trip(tmp_path: Path) -> None:
+    path = tmp_path / "config.toml"
+    settings = NodeConfig(smtp_password="".join(map(chr, range(160))) + "\\e\\\x1b")
+    config.save_config(path, settings)
+    assert config.load_config(path) == settings
+
+
 def test_public_url_is_normalized(tmp_path: Path) -> None:
     (tmp_path / "config.toml").write_text('public_url = "https://mill.example/ "')
     assert config.load_config(tmp_path / "config.toml").public_url == "https://mill.example"
