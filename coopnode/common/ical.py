@@ -1,34 +1,60 @@
-"""iCalendar (RFC 5545) serialization: escaping, line folding and line endings."""
+"""iCalendar (RFC 5545) components. The icalendar package is imported on first use to keep startup fast."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import UTC, date, datetime, timedelta
+from typing import TYPE_CHECKING
 
-MAX_LINE_BYTES = 75
-"""Longer lines are folded."""
-
-
-def render_calendar(product: str, lines: Iterable[str]) -> str:
-    """Wrap content lines in a calendar. `product` goes into PRODID."""
-    header = ("BEGIN:VCALENDAR", "VERSION:2.0", f"PRODID:-//coopnode//{product}//EN")
-    return "".join(f"{_fold_line(line)}\r\n" for line in (*header, *lines, "END:VCALENDAR"))
+if TYPE_CHECKING:
+    from icalendar import Event, vText
 
 
-def escape_text(text: str) -> str:
-    """Escape a TEXT value, including its line breaks."""
-    for char in ("\\", ";", ","):
-        text = text.replace(char, "\\" + char)
-    return "\\n".join(text.splitlines())
+def render_calendar(product: str, events: Iterable[Event], name: str | None = None) -> str:
+    """Serialize events as a calendar. `product` goes into PRODID."""
+    from icalendar import Calendar
+
+    calendar = Calendar()
+    calendar.add("version", "2.0")
+    calendar.add("prodid", f"-//coopnode//{product}//EN")
+    if name is not None:
+        calendar.add("x-wr-calname", _build_text(name))
+    for event in events:
+        calendar.add_component(event)
+    return str(calendar.to_ical(), "utf-8")
 
 
-def _fold_line(line: str) -> str:
-    """Fold a long line without splitting a multi-byte character."""
-    parts, size = [""], 0
-    for char in line:
-        width = len(char.encode())
-        if size + width > MAX_LINE_BYTES:
-            parts.append(" ")
-            size = 1
-        parts[-1] += char
-        size += width
-    return "\r\n".join(parts)
+def build_event(
+    uid: str, start: date, summary: str, description: str, now_ms: int, *, reminder: timedelta | None = None
+) -> Event:
+    """Build an event, with an alarm `reminder` before its start. A plain date makes it an all-day event."""
+    from icalendar import Alarm, Event
+
+    event = Event()
+    event.add("uid", uid)
+    event.add("dtstamp", to_datetime(now_ms) or start)
+    event.add("dtstart", start)
+    event.add("summary", _build_text(summary))
+    event.add("description", _build_text(description))
+    if reminder is not None:
+        alarm = Alarm()
+        alarm.add("action", "DISPLAY")
+        alarm.add("description", _build_text(summary))
+        alarm.add("trigger", -reminder)
+        event.add_component(alarm)
+    return event
+
+
+def to_datetime(time_ms: int) -> datetime | None:
+    """Convert a timestamp to UTC, or return None if it is out of range."""
+    try:
+        return datetime.fromtimestamp(time_ms // 1000, UTC)
+    except (OverflowError, ValueError, OSError):
+        return None
+
+
+def _build_text(text: str) -> vText:
+    from icalendar import vText
+
+    # The library escapes only CR and LF, but some clients also split lines at Unicode separators.
+    return vText("\n".join(text.splitlines()))

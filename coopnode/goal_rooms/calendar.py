@@ -10,10 +10,11 @@ import hmac
 from base64 import urlsafe_b64encode
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import timedelta
+from typing import TYPE_CHECKING
 
 from coopnode.common.errors import NotFoundError
-from coopnode.common.ical import escape_text, render_calendar
+from coopnode.common.ical import build_event, render_calendar, to_datetime
 from coopnode.common.schemas import Json
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
@@ -31,6 +32,9 @@ from coopnode.protocol.goal_rooms.changes import ISSUE, OFFER, PROMISE, RENEWAL,
 from coopnode.protocol.goal_rooms.models import GoalRoom
 from coopnode.protocol.messaging import messages
 from coopnode.storage import Transaction
+
+if TYPE_CHECKING:
+    from icalendar import Event
 
 MEDIA_TYPE = calendar.MEDIA_TYPE
 CALENDAR_TOKEN_KEY = "dates_link"  # noqa: S105 (the name of a key, not a secret)
@@ -56,10 +60,8 @@ def export_room_calendar(
 ) -> tuple[Json, PostCommit]:
     """Return a room's due dates as iCalendar text, with alarms for the participant's own."""
     loaded = service.resolve_room(tx, context, room, seat)
-    lines = _render_events(loaded.room, messages.make_party_id(context.member_id, seat), context.env.now_ms())
-    return {
-        "calendar": render_calendar("room", [f"X-WR-CALNAME:{escape_text(loaded.room.title)}", *lines])
-    }, PostCommit()
+    events = _iter_events(loaded.room, messages.make_party_id(context.member_id, seat), context.env.now_ms())
+    return {"calendar": render_calendar("room", events, loaded.room.title)}, PostCommit()
 
 
 def get_calendar_url(tx: Transaction, context: NodeContext, *, renew: bool = False) -> tuple[Json, PostCommit]:
@@ -88,16 +90,15 @@ def render_member_calendar(tx: Transaction, context: NodeContext, token: str) ->
         raise NotFoundError("Calendar not found. Run `coopnode room calendar` to get your calendar URL.")
     governance, now_ms = GovernanceView(tx, context), context.env.now_ms()
     unvoted = {poll["id"] for poll in governance.list_awaiting_ballot()}
-    lines = [f"X-WR-CALNAME:{escape_text(context.require_membership().roster.name)}"]
-    lines += calendar.iter_event_lines(governance.list_polls(), now_ms, unvoted)
+    events = list(calendar.iter_events(governance.list_polls(), now_ms, unvoted))
     for summary in tx.goal_rooms.list_summaries():
         if summary.state != "left":
-            lines += _render_events(
+            events += _iter_events(
                 service.require_room(tx, context, summary.room_id).room,
                 messages.make_party_id(context.member_id),
                 now_ms,
             )
-    return render_calendar("dates", lines)
+    return render_calendar("dates", events, context.require_membership().roster.name)
 
 
 def iter_due_dates(room: GoalRoom, party: bytes) -> Iterator[RoomDueDate]:
@@ -144,34 +145,15 @@ def _load_token(tx: Transaction, context: NodeContext) -> str:
         return ""
 
 
-def _render_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[str]:
-    now = datetime.fromtimestamp(now_ms // 1000, UTC).strftime("%Y%m%dT%H%M%SZ")
-    for event in iter_due_dates(room, party):
-        day = _format_date(event.day_ms)
-        if day is None:
+def _iter_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[Event]:
+    for due in iter_due_dates(room, party):
+        start = to_datetime(due.day_ms)
+        if start is None:
             continue
-        yield "BEGIN:VEVENT"
-        yield f"UID:{event.uid}"
-        yield f"DTSTAMP:{now}"
-        yield f"DTSTART;VALUE=DATE:{day}"
-        yield f"SUMMARY:{escape_text(event.title)}"
-        yield f"DESCRIPTION:{escape_text(room.title)}"
-        yield "TRANSP:TRANSPARENT"
-        if event.is_mine:
-            yield "BEGIN:VALARM"
-            yield "ACTION:DISPLAY"
-            yield f"DESCRIPTION:{escape_text(event.title)}"
-            yield f"TRIGGER:-P{event.reminder_days}D"
-            yield "END:VALARM"
-        yield "END:VEVENT"
-
-
-def _format_date(time_ms: int) -> str | None:
-    """Format an iCalendar date, or return None if it is out of range."""
-    try:
-        return datetime.fromtimestamp(time_ms // 1000, UTC).strftime("%Y%m%d")
-    except (OverflowError, ValueError, OSError):
-        return None
+        reminder = timedelta(days=due.reminder_days) if due.is_mine else None
+        event = build_event(due.uid, start.date(), due.title, room.title, now_ms, reminder=reminder)
+        event.add("transp", "TRANSPARENT")
+        yield event
 
 
 OPERATIONS = (

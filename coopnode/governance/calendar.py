@@ -6,13 +6,17 @@ UIDs are stable, so calendar clients update an event when its time changes.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
-from datetime import UTC, datetime
+from datetime import timedelta
+from typing import TYPE_CHECKING
 
-from coopnode.common.ical import escape_text, render_calendar
+from coopnode.common.ical import build_event, render_calendar, to_datetime
 from coopnode.common.schemas import Json
 
+if TYPE_CHECKING:
+    from icalendar import Event
+
 MEDIA_TYPE = "text/calendar; charset=utf-8"
-REMINDER_TRIGGER = "-P1D"
+REMINDER = timedelta(days=1)
 """Members who have not voted are reminded one day before closing."""
 REVIEWABLE_STATES = frozenset({"carried", "enacted"})
 
@@ -22,26 +26,21 @@ def render_feed(coop_name: str, proposals: Iterable[Json], now_ms: int, awaiting
 
     Polls whose IDs are in `awaiting_ballot` get a reminder to vote.
     """
-    return render_calendar(
-        "votes",
-        [f"X-WR-CALNAME:{escape_text(f'Votes: {coop_name}')}", *iter_event_lines(proposals, now_ms, awaiting_ballot)],
-    )
+    return render_calendar("votes", iter_events(proposals, now_ms, awaiting_ballot), f"Votes: {coop_name}")
 
 
-def iter_event_lines(proposals: Iterable[Json], now_ms: int, awaiting_ballot: Collection[str] = ()) -> Iterator[str]:
-    """Yield the event lines alone, for inclusion in another calendar."""
+def iter_events(proposals: Iterable[Json], now_ms: int, awaiting_ballot: Collection[str] = ()) -> Iterator[Event]:
+    """Yield the events alone, for inclusion in another calendar."""
     for proposal in proposals:
         for name, time_ms, title in _iter_dates(proposal, awaiting_ballot):
-            time = _format_time(time_ms)
-            if time is not None:
-                yield from _render_event(
-                    proposal,
-                    name,
-                    time,
-                    title,
-                    _format_time(now_ms) or time,
-                    with_reminder=name == "closes" and proposal["id"] in awaiting_ballot,
-                )
+            start = to_datetime(time_ms)
+            if start is None:
+                continue
+            description = f"Proposed by {proposal['proposer_name']}. Details: coopnode vote show {proposal['id'][:12]}"
+            reminder = REMINDER if name == "closes" and proposal["id"] in awaiting_ballot else None
+            event = build_event(f"{name}-{proposal['id']}", start, title, description, now_ms, reminder=reminder)
+            event.add("transp", "TRANSPARENT")
+            yield event
 
 
 def _iter_dates(proposal: Json, awaiting_ballot: Collection[str]) -> Iterator[tuple[str, int, str]]:
@@ -53,31 +52,3 @@ def _iter_dates(proposal: Json, awaiting_ballot: Collection[str]) -> Iterator[tu
         yield "closes", proposal["closes_ms"], f"{label}: {proposal['title']}"
     if proposal["state"] in REVIEWABLE_STATES and proposal["review_ms"]:
         yield "review", proposal["review_ms"], f"Review due: {proposal['title']}"
-
-
-def _render_event(proposal: Json, name: str, time: str, title: str, now: str, *, with_reminder: bool) -> Iterator[str]:
-    description = f"Proposed by {proposal['proposer_name']}. Details: coopnode vote show {proposal['id'][:12]}"
-    yield "BEGIN:VEVENT"
-    yield f"UID:{name}-{proposal['id']}"
-    yield f"DTSTAMP:{now}"
-    yield f"DTSTART:{time}"
-    yield f"SUMMARY:{escape_text(title)}"
-    yield f"DESCRIPTION:{escape_text(description)}"
-    yield "TRANSP:TRANSPARENT"
-    if with_reminder:
-        yield from (
-            "BEGIN:VALARM",
-            "ACTION:DISPLAY",
-            f"DESCRIPTION:{escape_text(title)}",
-            f"TRIGGER:{REMINDER_TRIGGER}",
-            "END:VALARM",
-        )
-    yield "END:VEVENT"
-
-
-def _format_time(time_ms: int) -> str | None:
-    """Format a UTC timestamp, or return None if it is out of range."""
-    try:
-        return datetime.fromtimestamp(time_ms // 1000, UTC).strftime("%Y%m%dT%H%M%SZ")
-    except (OverflowError, ValueError, OSError):
-        return None

@@ -6,15 +6,17 @@ Event times are floating local times, which phones display unchanged.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator
-from datetime import UTC, datetime
+from typing import TYPE_CHECKING
 from xml.sax.saxutils import escape
 
 from coopnode.catalog.models import SearchLocation
 from coopnode.common.i18n import _
-from coopnode.common.ical import escape_text, render_calendar
+from coopnode.common.ical import build_event, render_calendar
 from coopnode.shopping import labels
 from coopnode.shopping.trips import ShoppingTrip, TripVisit
+
+if TYPE_CHECKING:
+    from icalendar import Event
 
 DEGREE_E7 = 10_000_000
 
@@ -43,9 +45,7 @@ def export_gpx(trip: ShoppingTrip, start: SearchLocation | None, end: SearchLoca
 
 def export_icalendar(trip: ShoppingTrip, now_ms: int) -> str:
     """Return the stops as calendar events, each listing what to pick up."""
-    stamp = f"{datetime.fromtimestamp(now_ms / 1_000, UTC):%Y%m%dT%H%M%SZ}"
-    lines = (line for visit in trip.visits for line in _render_event(visit, stamp))
-    return render_calendar("shopping", lines)
+    return render_calendar("shopping", (_build_visit_event(visit, now_ms) for visit in trip.visits))
 
 
 def _render_route_point(place: SearchLocation, name: str, description: str = "") -> str:
@@ -59,15 +59,11 @@ def _escape_xml(text: str) -> str:
     return escape("".join(char if char in "\n\t\u200c\u200d" or char.isprintable() else " " for char in text))
 
 
-def _render_event(visit: TripVisit, stamp: str) -> Iterator[str]:
-    uid_source = f"{visit.seller.member} {visit.arrival.isoformat()}"
-    yield "BEGIN:VEVENT"
-    yield f"UID:{hashlib.sha256(uid_source.encode()).hexdigest()[:32]}"
-    yield f"DTSTAMP:{stamp}"
-    yield f"DTSTART:{visit.arrival:%Y%m%dT%H%M%S}"
-    yield f"DTEND:{visit.departure:%Y%m%dT%H%M%S}"
-    yield f"SUMMARY:{escape_text(visit.seller.name)}"
-    yield f"DESCRIPTION:{escape_text(chr(10).join(labels.format_trip_item(item) for item in visit.items))}"
+def _build_visit_event(visit: TripVisit, now_ms: int) -> Event:
+    uid = hashlib.sha256(f"{visit.seller.member} {visit.arrival.isoformat()}".encode()).hexdigest()[:32]
+    description = "\n".join(labels.format_trip_item(item) for item in visit.items)
+    event = build_event(uid, visit.arrival.replace(tzinfo=None), visit.seller.name, description, now_ms)
+    event.add("dtend", visit.departure.replace(tzinfo=None))
     if visit.seller.place is not None:
-        yield f"GEO:{';'.join(format_coordinates(visit.seller.place))}"
-    yield "END:VEVENT"
+        event.add("geo", tuple(map(float, format_coordinates(visit.seller.place))))
+    return event
