@@ -14,7 +14,7 @@ import re
 import shutil
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -33,6 +33,7 @@ MAGIC = b"coopnode backup 1\n"
 INCLUDED_FILES = ("keys.json", "config.toml", "columns.json", "high-water.json")
 """Files backed up besides the database and own images. Everything else is regenerated or downloaded."""
 _FILE_NAME_PATTERN = re.compile(r"coopnode-([0-9a-f]{8})-[0-9]{8}-[0-9]{9}\.backup")
+_SALT_BYTES = 16
 _MAX_HEADER_BYTES = 4_096
 
 
@@ -98,7 +99,7 @@ def write_backup(
     files = {"node.db": data_dir.database_copy}
     files |= {name: data_dir.path / name for name in INCLUDED_FILES if (data_dir.path / name).exists()}
     files |= archive.find_own_images(data_dir)
-    salt = env.random_bytes(archive_encryption.SALT_BYTES)
+    salt = env.random_bytes(_SALT_BYTES)
     # Without a passphrase the key is stored in the header: no secrecy, but corruption is still detected.
     key = env.random_bytes(32) if passphrase is None else keystore.derive_passphrase_key(passphrase, salt)
     header = {
@@ -113,7 +114,7 @@ def write_backup(
     try:
         with archive.create_private_file(partial) as raw:
             raw.write(MAGIC + line)
-            archive.write_archive(raw, hmac.digest(key, line, "sha256"), env, files)
+            archive.write_archive(raw, hmac.digest(key, line, "sha256"), files)
         partial.replace(file)
         fsync_path(file.parent)  # must be durable before older backups are pruned
     finally:
@@ -193,7 +194,7 @@ def restore_backup(file: Path, passphrase: str | None, data_dir: DataDirectory, 
 
 
 def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -> BackupInfo:
-    with file.open("rb") as raw:
+    with file.open("rb") as raw, ExitStack() as stack:
         info, line, header = _read_header(raw)
         try:
             key = base64.b64decode(header["salt" if info.is_encrypted else "key"])
@@ -207,6 +208,7 @@ def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -
             key = keystore.derive_passphrase_key(passphrase, key)
         try:
             reader = archive_encryption.ArchiveDecryptor(raw, hmac.digest(key, line, "sha256"))
+            stack.callback(reader.close)
             reader.read(0)
         except NodeError as error:
             if info.is_encrypted:

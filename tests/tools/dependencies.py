@@ -25,7 +25,7 @@ _TABLE_ROW = re.compile(r"^\| ([a-z0-9.-]+) \| (\d\S*) \| ([^|]*) \| ([^|]*) \|"
 _SPDX_EXPRESSION = re.compile(r"[\w.+-]+( (AND|OR|WITH) [\w.+-]+)*")
 """Matches an SPDX license expression, as opposed to a free-text license name."""
 _CLASSIFIER_PREFIX = "License :: OSI Approved :: "
-_LICENSE_OVERRIDES = {"click-default-group": "BSD-3-Clause"}
+_LICENSE_OVERRIDES = {"click-default-group": "BSD-3-Clause", "pyrage": "MIT"}
 """Packages that ship a license text but do not name the license in their metadata."""
 _PAGE_HEADER = (
     "# Dependencies\n\nPackages installed by `pip install coopnode`. "

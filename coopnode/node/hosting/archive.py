@@ -13,6 +13,7 @@ import re
 import shutil
 import tarfile
 from collections.abc import Collection, Mapping
+from contextlib import closing
 from pathlib import Path
 from typing import IO, BinaryIO, cast
 
@@ -43,18 +44,18 @@ def export_node(data_dir: DataDirectory, file: Path, env: Environment, code: byt
     try:
         with data_dir.lock(), create_private_file(partial_file) as raw:
             files = {name: data_dir.path / name for name in ARCHIVED_FILES if (data_dir.path / name).exists()}
-            write_archive(raw, code, env, files | find_own_images(data_dir))
+            write_archive(raw, code, files | find_own_images(data_dir))
         partial_file.replace(file)
     finally:
         partial_file.unlink(missing_ok=True)
     return archive_encryption.format_code(code)
 
 
-def write_archive(raw: BinaryIO, code: bytes, env: Environment, files: Mapping[str, Path]) -> None:
+def write_archive(raw: BinaryIO, code: bytes, files: Mapping[str, Path]) -> None:
     """Write `files` (archive name -> path) to an encrypted archive and sync it to disk."""
-    encryptor = archive_encryption.ArchiveEncryptor(raw, code, env.random_bytes(archive_encryption.SALT_BYTES))
     with (
-        gzip.GzipFile(mode="wb", fileobj=cast("IO[bytes]", encryptor), compresslevel=3, mtime=0) as compressed,
+        archive_encryption.open_encryptor(raw, code) as encryptor,
+        gzip.GzipFile(filename="", mode="wb", fileobj=encryptor, compresslevel=3, mtime=0) as compressed,
         tarfile.open(mode="w|", fileobj=compressed) as archive,
     ):
         for name, path in files.items():
@@ -66,7 +67,6 @@ def write_archive(raw: BinaryIO, code: bytes, env: Environment, files: Mapping[s
                 raise
             with file:  # an open file stays consistent even if it is replaced
                 archive.addfile(archive.gettarinfo(arcname=name, fileobj=file), file)
-    encryptor.finish()
     raw.flush()
     os.fsync(raw.fileno())
 
@@ -90,8 +90,8 @@ def import_node(file: Path, code: str, data_dir: DataDirectory) -> None:
     shutil.rmtree(staging.path, ignore_errors=True)
     staging.create()
     try:
-        with file.open("rb") as raw:
-            extract_archive(archive_encryption.ArchiveDecryptor(raw, code_bytes), staging.path)
+        with file.open("rb") as raw, closing(archive_encryption.ArchiveDecryptor(raw, code_bytes)) as decryptor:
+            extract_archive(decryptor, staging.path)
         database = open_database(staging.database)
         try:
             database.write(lambda tx: tx.sessions.delete_all())

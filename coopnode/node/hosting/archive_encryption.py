@@ -1,30 +1,32 @@
-"""Streaming authenticated encryption for archives.
+"""Streaming authenticated encryption for archives, in the age format (https://age-encryption.org/v1).
 
-Each chunk is encrypted with ChaCha20-Poly1305 under a nonce that holds a counter and a last-chunk flag (the STREAM
-construction), so reordering, omission and truncation are detected. The code is random, so no slow key derivation is
-needed.
+The code is random, so an X25519 identity is derived from it directly instead of with age's slow passphrase mode. The
+public key is never stored: only someone who knows the code can create an archive that it decrypts.
+
+pyrage processes a whole stream in one call, so it runs in a thread behind a pipe. It is imported on first use.
 """
 
 from __future__ import annotations
 
 import base64
 import hashlib
-from typing import BinaryIO
+import os
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from typing import Any, BinaryIO
 
-from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from coopnode.common.errors import InvalidInputError, NodeError
 
-MAGIC = b"coopnode archive 1\n"
+MAGIC = b"age-encryption.org/v1\n"
 CODE_BYTES = 17
 """With the 3-byte checksum, this encodes as eight groups of four characters."""
-SALT_BYTES = 16
-CHUNK_BYTES = 64 * 1024
-_TAG_BYTES = 16
-_TRUNCATED_MESSAGE = "The archive is incomplete. Copy it again."
+_IDENTITY_PREFIX = "age-secret-key-"
+_BECH32_ALPHABET = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
+_BECH32_GENERATOR = (0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)
 
 
 def format_code(code: bytes) -> str:
@@ -44,70 +46,119 @@ def parse_code(text: str) -> bytes:
     return data[:CODE_BYTES]
 
 
-class ArchiveEncryptor:
-    """A writable stream that encrypts to a file. Call `finish` to complete the archive."""
+@contextmanager
+def open_encryptor(file: BinaryIO, code: bytes) -> Iterator[BinaryIO]:
+    """Yield a stream that encrypts to `file`. Discard the file if the block raises."""
+    import pyrage
 
-    def __init__(self, file: BinaryIO, code: bytes, salt: bytes) -> None:
-        self._file = file
-        self._cipher = _derive_cipher(code, salt)
-        self._buffer = bytearray()
-        self._counter = 0
-        file.write(MAGIC + salt)
+    recipient, target = _derive_identity(code).to_public(), _FileAdapter(file)
+    reader, writer = os.pipe()
 
-    def write(self, data: bytes) -> int:
-        """Buffer `data` and write any full chunks."""
-        self._buffer += data
-        while len(self._buffer) > CHUNK_BYTES:  # strictly more, so that `finish` has a chunk to flag as the last
-            self._write_chunk(bytes(self._buffer[:CHUNK_BYTES]), is_last=False)
-            del self._buffer[:CHUNK_BYTES]
-        return len(data)
+    def encrypt() -> None:
+        with open(reader, "rb") as plaintext:
+            pyrage.encrypt_io(plaintext, target, [recipient])
 
-    def finish(self) -> None:
-        """Write the final chunk."""
-        self._write_chunk(bytes(self._buffer), is_last=True)
-
-    def _write_chunk(self, chunk: bytes, *, is_last: bool) -> None:
-        self._file.write(self._cipher.encrypt(_build_nonce(self._counter, is_last=is_last), chunk, None))
-        self._counter += 1
+    with ThreadPoolExecutor(1) as executor:
+        result = executor.submit(encrypt)
+        try:
+            with open(writer, "wb") as stream:
+                yield stream
+        finally:
+            result.exception()  # waits for the thread
+            target.raise_error()  # a full disk would otherwise appear as a broken pipe
+        result.result()
 
 
 class ArchiveDecryptor:
-    """A readable stream that decrypts an archive. Raises NodeError if a chunk fails authentication."""
+    """A readable stream that decrypts an archive, and must be closed. Raises NodeError if authentication fails."""
 
     def __init__(self, file: BinaryIO, code: bytes) -> None:
         if file.read(len(MAGIC)) != MAGIC:
             raise NodeError("This file is not an archive created by `coopnode host export`.")
-        self._file = file
-        self._cipher = _derive_cipher(code, file.read(SALT_BYTES))
-        self._buffer = b""
-        self._next_chunk = file.read(CHUNK_BYTES + _TAG_BYTES)
-        self._counter = 0
+        identity = _derive_identity(code)
+        self._source = _FileAdapter(file, MAGIC)
+        self._has_output = False
+        reader, writer = os.pipe()
+        self._plaintext = open(reader, "rb")  # noqa: SIM115 (closed by `close`)
+        self._executor = ThreadPoolExecutor(1)
+        self._result = self._executor.submit(self._decrypt, writer, identity)
 
     def read(self, size: int) -> bytes:
-        """Return up to `size` bytes, or b"" at the end."""
-        if not self._buffer and self._next_chunk:
-            chunk, self._next_chunk = self._next_chunk, self._file.read(CHUNK_BYTES + _TAG_BYTES)
-            self._buffer = self._decrypt_chunk(chunk, is_last=not self._next_chunk)
-        data, self._buffer = self._buffer[:size], self._buffer[size:]
-        return data
-
-    def _decrypt_chunk(self, chunk: bytes, *, is_last: bool) -> bytes:
-        try:
-            plaintext = self._cipher.decrypt(_build_nonce(self._counter, is_last=is_last), chunk, None)
-        except InvalidTag as error:
-            if self._counter == 0:
+        """Return up to `size` bytes, or b"" at the end. `read(0)` only checks the code."""
+        if self._plaintext.peek(1):
+            self._has_output = True
+            return self._plaintext.read1(size)
+        if error := self._result.exception():
+            self._source.raise_error()
+            if not self._has_output:
                 raise NodeError("The code is wrong or the archive is damaged.") from error
-            raise NodeError(_TRUNCATED_MESSAGE) from error
-        self._counter += 1
-        return plaintext
+            raise NodeError("The archive is incomplete. Copy it again.") from error
+        return b""
+
+    def close(self) -> None:
+        """Stop decrypting. The file stays open."""
+        self._plaintext.close()
+        self._executor.shutdown()
+
+    def _decrypt(self, writer: int, identity: Any) -> None:
+        with suppress(BrokenPipeError), open(writer, "wb") as plaintext:
+            import pyrage
+
+            pyrage.decrypt_io(self._source, plaintext, [identity])
 
 
-def _derive_cipher(code: bytes, salt: bytes) -> ChaCha20Poly1305:
-    return ChaCha20Poly1305(HKDF(hashes.SHA256(), 32, salt=salt, info=MAGIC).derive(code))
+class _FileAdapter:
+    """A file for pyrage that remembers I/O errors, which pyrage converts or drops, and replays bytes already read."""
+
+    def __init__(self, file: BinaryIO, prefix: bytes = b"") -> None:
+        self._file, self._prefix = file, prefix
+        self._error: OSError | None = None
+
+    def read(self, size: int) -> bytes:
+        data, self._prefix = self._prefix[:size], self._prefix[size:]
+        with self._record_error():
+            return data or self._file.read(size)
+
+    def write(self, data: bytes) -> int:
+        with self._record_error():
+            return self._file.write(data)
+
+    def flush(self) -> None:
+        with self._record_error():
+            self._file.flush()
+
+    def raise_error(self) -> None:
+        if self._error is not None:
+            raise self._error
+
+    @contextmanager
+    def _record_error(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            self._error = self._error or error
+            raise
 
 
-def _build_nonce(counter: int, *, is_last: bool) -> bytes:
-    return counter.to_bytes(11, "big") + bytes([is_last])
+def _derive_identity(code: bytes) -> Any:
+    import pyrage
+
+    key = HKDF(hashes.SHA256(), 32, salt=None, info=b"coopnode archive identity").derive(code)
+    return pyrage.x25519.Identity.from_str(_format_identity(key))
+
+
+def _format_identity(key: bytes) -> str:
+    """Encode a 32-byte key in Bech32 (BIP 173), the only form that pyrage accepts."""
+    bits = int.from_bytes(key, "big") << 4
+    words = [bits >> shift & 31 for shift in range(255, -1, -5)]
+    prefix = _IDENTITY_PREFIX.encode()
+    check = 1
+    for word in (*(byte >> 5 for byte in prefix), 0, *(byte & 31 for byte in prefix), *words, *bytes(6)):
+        top, check = check >> 25, (check & 0x1FFFFFF) << 5 ^ word
+        for index, generator in enumerate(_BECH32_GENERATOR):
+            check ^= generator * (top >> index & 1)
+    words += [(check ^ 1) >> shift & 31 for shift in range(25, -1, -5)]
+    return f"{_IDENTITY_PREFIX}1{''.join(_BECH32_ALPHABET[word] for word in words)}".upper()
 
 
 def _checksum(code: bytes) -> bytes:

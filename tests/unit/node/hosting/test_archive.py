@@ -129,14 +129,12 @@ def test_truncated_archive_leaves_no_files(exported: tuple[DataDirectory, Path, 
 
 def write_archive(file: Path, *members: tarfile.TarInfo) -> str:
     """Write a handcrafted archive of empty files and return its code."""
-    with file.open("wb") as raw:
-        encryptor = archive_encryption.ArchiveEncryptor(raw, bytes(17), bytes(16))
+    with file.open("wb") as raw, archive_encryption.open_encryptor(raw, bytes(17)) as encryptor:
         data = BytesIO()
         with tarfile.open(mode="w:gz", fileobj=data) as tar:
             for entry in members:
                 tar.addfile(entry)
         encryptor.write(data.getvalue())
-        encryptor.finish()
     return archive_encryption.format_code(bytes(17))
 
 

@@ -2,39 +2,37 @@
 
 from __future__ import annotations
 
+import errno
+from contextlib import closing
 from io import BytesIO
 
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.node.hosting.archive_encryption import (
-    CHUNK_BYTES,
-    MAGIC,
-    SALT_BYTES,
     ArchiveDecryptor,
-    ArchiveEncryptor,
     format_code,
+    open_encryptor,
     parse_code,
 )
 
 CODE = bytes(range(17))
-SALT = bytes(16)
+CHUNK_BYTES = 64 * 1024
+"""Fixed by the age format."""
 ENCRYPTED_CHUNK_BYTES = CHUNK_BYTES + 16
-HEADER_BYTES = len(MAGIC) + SALT_BYTES
 
 
 def encrypt(data: bytes) -> bytes:
     file = BytesIO()
-    encryptor = ArchiveEncryptor(file, CODE, SALT)
-    for start in range(0, len(data), 50_000):
-        encryptor.write(data[start : start + 50_000])
-    encryptor.finish()
+    with open_encryptor(file, CODE) as encryptor:
+        for start in range(0, len(data), 50_000):
+            encryptor.write(data[start : start + 50_000])
     return file.getvalue()
 
 
 def decrypt(data: bytes, code: bytes = CODE) -> bytes:
-    decryptor = ArchiveDecryptor(BytesIO(data), code)
-    return b"".join(iter(lambda: decryptor.read(10_000), b""))
+    with closing(ArchiveDecryptor(BytesIO(data), code)) as decryptor:
+        return b"".join(iter(lambda: decryptor.read(10_000), b""))
 
 
 @pytest.mark.parametrize("size", [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES])
@@ -45,22 +43,52 @@ def test_data_round_trips(size: int) -> None:
 
 def test_dropped_swapped_or_modified_chunks_are_detected() -> None:
     ciphertext = encrypt(bytes(3 * CHUNK_BYTES))
+    header_bytes = len(ciphertext) - 3 * ENCRYPTED_CHUNK_BYTES
     first, second, third = (
-        ciphertext[HEADER_BYTES + index * ENCRYPTED_CHUNK_BYTES : HEADER_BYTES + (index + 1) * ENCRYPTED_CHUNK_BYTES]
+        ciphertext[header_bytes + index * ENCRYPTED_CHUNK_BYTES : header_bytes + (index + 1) * ENCRYPTED_CHUNK_BYTES]
         for index in range(3)
     )
     tampered = {
-        "truncated": ciphertext[: HEADER_BYTES + 2 * ENCRYPTED_CHUNK_BYTES],
+        "truncated": ciphertext[: header_bytes + 2 * ENCRYPTED_CHUNK_BYTES],
         "truncated within a chunk": ciphertext[:-1],
-        "swapped": ciphertext[:HEADER_BYTES] + second + first + third,
-        "chunk dropped": ciphertext[:HEADER_BYTES] + first + third,
+        "swapped": ciphertext[:header_bytes] + second + first + third,
+        "chunk dropped": ciphertext[:header_bytes] + first + third,
         "more": ciphertext + b"x",
-        "byte modified": ciphertext[:-20] + b"x" + ciphertext[-19:],
-        "nothing": ciphertext[: HEADER_BYTES + 10],
+        "byte modified": ciphertext[:-20] + bytes([ciphertext[-20] ^ 1]) + ciphertext[-19:],
+        "header only": ciphertext[:header_bytes],
+        "truncated header": ciphertext[:40],
+        "nothing": ciphertext[: header_bytes + 10],
     }
     for case, data in tampered.items():
         with pytest.raises(NodeError, match=r"Copy it again|code is wrong"):
             print(case, len(decrypt(data)))
+
+
+def test_truncation_is_not_reported_as_a_wrong_code() -> None:
+    with pytest.raises(NodeError, match="incomplete"):
+        decrypt(encrypt(bytes(3 * CHUNK_BYTES))[:-ENCRYPTED_CHUNK_BYTES])
+
+
+def test_archives_are_streamed() -> None:
+    file = BytesIO()
+    with open_encryptor(file, CODE) as encryptor:
+        encryptor.write(bytes(100 * CHUNK_BYTES))
+        assert file.tell() > 50 * CHUNK_BYTES
+    file.seek(0)
+    with closing(ArchiveDecryptor(file, CODE)) as decryptor:
+        assert decryptor.read(1) == bytes(1)
+    assert file.tell() < 50 * CHUNK_BYTES
+
+
+@pytest.mark.parametrize("size", [1, 100 * CHUNK_BYTES])
+def test_full_disk_is_reported(size: int) -> None:
+    class FullDisk(BytesIO):
+        def write(self, data: object) -> int:
+            raise OSError(errno.ENOSPC, "No space left")
+
+    with pytest.raises(OSError, match="No space left") as caught, open_encryptor(FullDisk(), CODE) as encryptor:
+        encryptor.write(bytes(size))
+    assert caught.value.errno == errno.ENOSPC
 
 
 def test_wrong_code_and_foreign_file_are_rejected() -> None:
