@@ -1,6 +1,7 @@
 """Parser for the guides' minimal markup: headings, lists, links and images.
 
-Produces no HTML; the renderer must escape the text. Unrecognized markup is kept as text.
+Produces no HTML; the renderer must escape the text. Unrecognized markup is kept as text. Each line is parsed
+as Markdown on its own, so line breaks are kept and blocks never nest.
 """
 
 from __future__ import annotations
@@ -10,14 +11,17 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import cache
 from itertools import groupby
+from typing import TYPE_CHECKING
 
-_IMAGE_PATTERN = re.compile(r"!\[([^\[\]]{0,200})\]\((https?://[^\s()<>]{1,500})\)")
+if TYPE_CHECKING:
+    from markdown_it import MarkdownIt
+    from markdown_it.token import Token
+
 # Allow local paths, but not "//" or "/\", which browsers treat as another host.
-_LINK_PATTERN = re.compile(
-    r"(?<!!)\[([^\[\]]{1,200})\]\((https?://[^\s()<>]{1,500}|/(?![/\\])[^\s()<>]{0,500})\)"
-    r"|(https?://[^\s()<>\[\]]{0,500}[^\s()<>\[\].,;:!?])"
-)
+_ALLOWED_URL = re.compile(r"https?://[^\s()<>]{1,500}|/(?![/\\])[^\s()<>]{0,500}")
+_BARE_URL = re.compile(r"(https?://[^\s()<>\[\]]{0,500}[^\s()<>\[\].,;:!?])")
 _IMAGE_NAME_LENGTH = 32
 
 
@@ -49,8 +53,8 @@ class MarkupBlock:
 def parse_markup(text: str) -> list[MarkupBlock]:
     """Parse text into blocks."""
     blocks = []
-    for kind, lines in groupby(map(str.strip, text.splitlines()), key=_classify_line):
-        rows = tuple(_parse_line(kind, line) for line in lines if kind)
+    for kind, lines in groupby(map(_parse_line, text.splitlines()), key=lambda line: line[0]):
+        rows = tuple(spans for _, spans in lines)
         if kind in (MarkupKind.HEADING, MarkupKind.IMAGE):
             blocks += [MarkupBlock(kind, (row,)) for row in rows]
         elif kind:
@@ -72,30 +76,56 @@ def get_image_name(url: str) -> str:
     return hashlib.sha256(url.encode()).hexdigest()[:_IMAGE_NAME_LENGTH]
 
 
-def _classify_line(line: str) -> MarkupKind | None:
+@cache
+def _get_parser() -> MarkdownIt:
+    from markdown_it import MarkdownIt  # imported on first use to keep startup fast
+
+    class GuideParser(MarkdownIt):
+        def validateLink(self, url: str) -> bool:  # noqa: N802
+            return _ALLOWED_URL.fullmatch(url) is not None
+
+        def normalizeLink(self, url: str) -> str:  # noqa: N802
+            return url
+
+    # The "zero" preset disables everything else, including HTML.
+    return GuideParser("zero").enable(["heading", "list", "link", "image"])
+
+
+def _parse_line(line: str) -> tuple[MarkupKind | None, tuple[MarkupSpan, ...]]:
+    line = line.strip()
     if not line:
-        return None
-    if _IMAGE_PATTERN.fullmatch(line):
-        return MarkupKind.IMAGE
-    if line.startswith("#") and line.lstrip("#").startswith(" "):
-        return MarkupKind.HEADING
-    return MarkupKind.ITEMS if line.startswith(("- ", "* ")) else MarkupKind.TEXT
+        return None, ()
+    parser, kind = _get_parser(), MarkupKind.TEXT
+    first, second, *_ = parser.parse(line)
+    if first.type == "heading_open" and second.content:
+        kind, line = MarkupKind.HEADING, second.content
+    elif first.type == "bullet_list_open" and line != first.markup:
+        kind, line = MarkupKind.ITEMS, line.removeprefix(first.markup).strip()
+    tokens = parser.parseInline(line)[0].children or []
+    if kind is MarkupKind.TEXT and [token.type for token in tokens] == ["image"]:
+        url = str(tokens[0].attrs["src"])
+        if url.startswith("http"):
+            return MarkupKind.IMAGE, (MarkupSpan(tokens[0].content, url),)
+    return kind, tuple(_iter_spans(tokens))
 
 
-def _parse_line(kind: MarkupKind | None, line: str) -> tuple[MarkupSpan, ...]:
-    if kind is MarkupKind.IMAGE and (match := _IMAGE_PATTERN.fullmatch(line)):
-        return (MarkupSpan(match[1], match[2]),)
-    if kind is MarkupKind.HEADING:
-        line = line.lstrip("#")
-    return tuple(_iter_spans((line[2:] if kind is MarkupKind.ITEMS else line).strip()))
+def _iter_spans(tokens: list[Token]) -> Iterator[MarkupSpan]:
+    text = url = ""
+    for token in tokens:
+        if token.type == "link_open":
+            yield from _split_bare_urls(text)
+            text, url = "", str(token.attrs["href"])
+        elif token.type == "link_close":
+            yield MarkupSpan(text or url, url)
+            text = ""
+        elif token.type == "image":  # shown only if it is external and on a line of its own
+            text += f"![{token.content}]({token.attrs['src']})"
+        else:
+            text += token.content
+    yield from _split_bare_urls(text)
 
 
-def _iter_spans(line: str) -> Iterator[MarkupSpan]:
-    end = 0
-    for match in _LINK_PATTERN.finditer(line):
-        if match.start() > end:
-            yield MarkupSpan(line[end : match.start()])
-        yield MarkupSpan(match[1] or match[3], match[2] or match[3])
-        end = match.end()
-    if end < len(line):
-        yield MarkupSpan(line[end:])
+def _split_bare_urls(text: str) -> Iterator[MarkupSpan]:
+    for index, part in enumerate(_BARE_URL.split(text)):
+        if part:
+            yield MarkupSpan(part, part if index % 2 else "")
