@@ -1,13 +1,18 @@
 """Metrics in the Prometheus text exposition format.
 
 Each label value creates a time series, so labels must have low cardinality and never identify anyone.
+prometheus-client is imported on first use to keep startup fast.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from prometheus_client import Histogram, Metric
 
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 Labels = Mapping[str, str]
@@ -18,22 +23,25 @@ class HistogramMetric:
 
     def __init__(self, bounds: Sequence[float]) -> None:
         self._bounds = tuple(bounds)
-        self._counts = [0] * (len(self._bounds) + 1)
-        self._sum = 0.0
 
     def observe(self, value: float) -> None:
         """Record a value."""
-        self._counts[bisect_left(self._bounds, value)] += 1
-        self._sum += value
+        self._histogram.observe(value)
 
-    def render_lines(self, name: str, labels: Labels) -> Iterator[str]:
-        """Yield the bucket, sum and count lines."""
-        total = 0
-        for bound, count in zip((*map(_format_number, self._bounds), "+Inf"), tuple(self._counts), strict=True):
-            total += count
-            yield _format_sample(f"{name}_bucket", {**labels, "le": bound}, total)
-        yield _format_sample(f"{name}_sum", labels, self._sum)
-        yield _format_sample(f"{name}_count", labels, total)
+    def add_samples(self, metric: Metric, labels: Labels) -> None:
+        """Add the bucket, count and sum samples to `metric`."""
+        (collected,) = self._histogram.collect()
+        for sample in collected.samples:
+            suffix = sample.name.removeprefix(collected.name)
+            if suffix != "_created":
+                metric.add_sample(metric.name + suffix, {**labels, **sample.labels}, sample.value)
+
+    @cached_property
+    def _histogram(self) -> Histogram:
+        from prometheus_client import Histogram
+
+        # Not in the global registry, because one process can run several nodes.
+        return Histogram("histogram", "", buckets=self._bounds, registry=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,30 +54,22 @@ class MetricFamily:
     help_text: str
     values: Sequence[tuple[Labels, float | HistogramMetric]]
 
+    def collect(self) -> Iterator[Metric]:
+        """Yield the metric, as a prometheus-client collector does."""
+        from prometheus_client import Metric
+
+        name = self.name.removesuffix("_total") if self.kind == "counter" else self.name
+        metric = Metric(name, self.help_text, self.kind)
+        for labels, value in self.values:
+            if isinstance(value, HistogramMetric):
+                value.add_samples(metric, labels)
+            else:
+                metric.add_sample(self.name, dict(labels), value)
+        yield metric
+
 
 def render_metrics(families: Iterable[MetricFamily]) -> str:
     """Render metrics in the text format."""
-    lines: list[str] = []
-    for family in families:
-        lines += [f"# HELP {family.name} {_escape(family.help_text)}", f"# TYPE {family.name} {family.kind}"]
-        for labels, value in family.values:
-            lines += (
-                value.render_lines(family.name, labels)
-                if isinstance(value, HistogramMetric)
-                else [_format_sample(family.name, labels, value)]
-            )
-    return "\n".join(lines) + "\n"
+    from prometheus_client import generate_latest
 
-
-def _format_sample(name: str, labels: Labels, value: float) -> str:
-    label_text = ",".join(f'{label}="{_escape(text, quotes=True)}"' for label, text in labels.items())
-    return f"{name}{{{label_text}}} {_format_number(value)}" if label_text else f"{name} {_format_number(value)}"
-
-
-def _format_number(value: float) -> str:
-    return str(int(value)) if value == int(value) else repr(float(value))
-
-
-def _escape(text: str, *, quotes: bool = False) -> str:
-    text = text.replace("\\", r"\\").replace("\n", r"\n")
-    return text.replace('"', r"\"") if quotes else text
+    return b"".join(map(generate_latest, families)).decode()

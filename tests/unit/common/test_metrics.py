@@ -10,7 +10,7 @@ def test_series_renders_help_type_and_escaped_values() -> None:
     assert render_metrics([MetricFamily("asked_total", "counter", "How \\ often\nasked.", samples)]) == (
         "# HELP asked_total How \\\\ often\\nasked.\n"
         "# TYPE asked_total counter\n"
-        'asked_total{kind="search",status="200"} 3\n'
+        'asked_total{kind="search",status="200"} 3.0\n'
         'asked_total{kind="a \\"b\\"\\\\\\n",status=""} 0.25\n'
     )
 
@@ -22,10 +22,10 @@ def test_histogram_buckets_are_cumulative() -> None:
     assert render_metrics([MetricFamily("lag", "histogram", "Lag.", [({"kind": "x"}, histogram)])]).splitlines()[
         2:
     ] == [
-        'lag_bucket{kind="x",le="0.5"} 2',
-        'lag_bucket{kind="x",le="1"} 2',
-        'lag_bucket{kind="x",le="10"} 3',
-        'lag_bucket{kind="x",le="+Inf"} 4',
+        'lag_bucket{kind="x",le="0.5"} 2.0',
+        'lag_bucket{kind="x",le="1.0"} 2.0',
+        'lag_bucket{kind="x",le="10.0"} 3.0',
+        'lag_bucket{kind="x",le="+Inf"} 4.0',
+        'lag_count{kind="x"} 4.0',
         'lag_sum{kind="x"} 102.75',
-        'lag_count{kind="x"} 4',
     ]
