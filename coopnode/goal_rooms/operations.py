@@ -17,6 +17,7 @@ from coopnode.goal_rooms import (
     guest_links,
     guests,
     notifications,
+    renewals,  # noqa: F401 (registers its room action)
     service,
     testimonial_operations,
     views,
