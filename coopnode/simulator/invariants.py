@@ -111,7 +111,7 @@ def _check_scenario(result: dict[str, Any], violations: list[str]) -> None:
         "changes_cursor_lost",
         "changes_both_cursors_lost",
         "all_changed",
-        "max_lost",
+        "most_lost",
     ):
         reconnect = scenario_metrics.get(name)
         if reconnect is None:

@@ -24,7 +24,7 @@ def test_repair_recovers_chain_and_all_catalogs(tmp_path: Path) -> None:
         assert "clock" in {finding["about"] for finding in report["findings"]}, "the clock was not compared with a peer"
         anna.stop()
         with sqlite3.connect(anna.home / "node.db") as database:
-            for table in ("page", "state", "chunk_body"):
+            for table in ("blocks", "state_snapshot", "chunk_bodies"):
                 database.execute(f"DELETE FROM {table}")
             database.execute("DELETE FROM meta WHERE name = 'coop_id'")
         database.close()

@@ -70,7 +70,7 @@ def future_source(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A copy of this source tree with a higher version, one more migration and a new record type."""
     directory = tmp_path_factory.mktemp("future")
     package = directory / "coopnode"
-    shutil.copytree(ROOT / "coopnode", package, ignore=shutil.ignore_patterns("__pycache__"))
+    shutil.copytree(ROOT / "coopnode", package)  # Includes the bytecode cache, which speeds up startup.
     for name, old, new in (
         ("__init__.py", __version__, "77.1.0"),
         ("protocol/catalog/discounts.py", "discount", FUTURE_COLLECTION),

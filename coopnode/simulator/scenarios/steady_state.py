@@ -57,7 +57,7 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
         ("changes_cursor_lost", changes, (first,)),
         ("changes_both_cursors_lost", changes, (first, second)),
         ("all_changed", params.held, ()),
-        ("max_lost", 0, (first,)),
+        ("most_lost", 0, (first,)),
     )
     for name, changed_count, without_cursor in cases:
         for node, peer in ((first, second), (second, first)):
@@ -66,7 +66,7 @@ def run_reconnect(params: SimulationParameters) -> tuple[SimulatedCluster, Simul
         for member in streams[:changed_count]:
             rev = 2_000_000_000 + cluster.scheduler.now_us + member.number
             _preload_head(cluster, second, cluster.coop.sign_head(member, rev, b"changed %d" % rev))
-        if name == "max_lost":
+        if name == "most_lost":
             for item in first.tables.gossip_items.list_by_kind(ItemKind.HEAD)[: params.held * 9 // 10]:
                 first.tables.gossip_items.delete(item.item_id)
         results[name] = _measure_reconnect(cluster, first, second)

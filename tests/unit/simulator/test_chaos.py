@@ -65,7 +65,7 @@ def test_stale_pong_does_not_cause_false_duplicate_report(monkeypatch: pytest.Mo
     ("owner", "name", "replacement"),
     [
         (SimulatedSync, "catch_up", lambda self, link: None),
-        (SimulatedNode, "was_ahead", lambda self: False),
+        (SimulatedNode, "has_future_head", lambda self: False),
     ],
     ids=["catch-up disabled", "fast clock recovery disabled"],
 )

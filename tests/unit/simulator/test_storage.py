@@ -26,33 +26,33 @@ def make_member_id(number: int) -> bytes:
 
 def run_all_queries(tables: Any, number: int) -> list[Any]:
     """Return the results of every query about item `number`."""
-    items = tables.items
+    items = tables.gossip_items
     head_slot = make_member_id(number % 7) + b"\0"
     return [
         items.get_by_slot(ItemKind.HEAD, head_slot),
         items.get_by_slot(ItemKind.IDENTITY, make_item_id(number)),
-        items.by_id(make_item_id(number)),
-        items.member_of(make_item_id(number)),
-        items.has(make_item_id(number)),
-        items.since(number // 3, 5),
-        items.since(0, 1_000),
-        items.of_kind(ItemKind.IDENTITY),
-        items.of_kind(ItemKind.HEAD),
-        items.of_kind(ItemKind.STATEMENT, make_member_id(number % 7)),
-        items.of_kind(ItemKind.HEAD, make_member_id(number % 7)),
-        items.of_kind(ItemKind.IDENTITY, make_member_id(number % 7)),
+        items.get_by_id(make_item_id(number)),
+        items.get_member_id(make_item_id(number)),
+        items.contains(make_item_id(number)),
+        items.list_after(number // 3, 5),
+        items.list_after(0, 1_000),
+        items.list_by_kind(ItemKind.IDENTITY),
+        items.list_by_kind(ItemKind.HEAD),
+        items.list_by_kind(ItemKind.STATEMENT, make_member_id(number % 7)),
+        items.list_by_kind(ItemKind.HEAD, make_member_id(number % 7)),
+        items.list_by_kind(ItemKind.IDENTITY, make_member_id(number % 7)),
         items.list_by_topic(b"topic"),
         items.get_last_seq(),
-        items.number(),
-        items.frontier(),
-        items.ids(),
-        sorted(items.evidence()),
-        tables.peers.cursor(make_member_id(number)),
+        items.count(),
+        items.get_frontier(),
+        items.list_ids(),
+        sorted(items.list_evidence()),
+        tables.peers.get_cursor(make_member_id(number)),
         tables.peers.count_items_since_cursor(make_member_id(number)),
         tables.meta.get("store_nonce"),
         tables.meta.get_int("parked"),
-        tables.meta.refusals(),
-        tables.book.after(0, 10),
+        tables.meta.get_rejection_counts(),
+        tables.blocks.list_after(0, 10),
     ]
 
 
@@ -63,25 +63,25 @@ def apply_random_write(tables: Any, random: Random) -> None:
     data = b"data %d" % number
     match random.randrange(8):
         case 0 | 1 | 2:
-            tables.items.put(ItemKind.HEAD, slot, make_item_id(number), make_member_id(number % 7), data, 5)
+            tables.gossip_items.save(ItemKind.HEAD, slot, make_item_id(number), make_member_id(number % 7), data, 5)
         case 3:
             topic = random.choice((None, b"topic"))
-            tables.items.put(
+            tables.gossip_items.save(
                 ItemKind.STATEMENT, slot, make_item_id(100 + number), make_member_id(number % 7), data, 5, topic
             )
         case 4:
-            tables.items.remove(make_item_id(number))
+            tables.gossip_items.delete(make_item_id(number))
         case 5:
-            tables.items.add_evidence(slot, (data, b"other"), 5)
+            tables.gossip_items.add_evidence(slot, (data, b"other"), 5)
             evidence = b"evidence/" + slot
-            tables.items.put(
+            tables.gossip_items.save(
                 ItemKind.HEAD, evidence, make_item_id(200 + number), make_member_id(number % 7), b"other", 5
             )
         case 6:
             tables.peers.set_cursor(make_member_id(number), NONCE, number)
         case 7:
             tables.meta.set_int("parked", number)
-            tables.meta.record_rejection("stale", "said", 5)
+            tables.meta.record_rejection("stale", "detail", 5)
 
 
 @pytest.fixture

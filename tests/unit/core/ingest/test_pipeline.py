@@ -247,8 +247,8 @@ def make_conflicting_heads(author: MemberNode) -> list[bytes]:
 def get_stored_heads(receiver: MemberNode, author: MemberNode) -> list[bytes]:
     slot = get_head_slot(sign_head(author, NOW))
 
-    def read_both_slots(tables: object) -> list[bytes]:
-        items = tables.items  # type: ignore[attr-defined]
+    def read_both_slots(tables: Transaction) -> list[bytes]:
+        items = tables.gossip_items
         return [data for key in (slot, get_evidence_slot(slot)) if (data := items.get_by_slot(HEAD, key)) is not None]
 
     return receiver.context.database.read(read_both_slots)
