@@ -26,9 +26,13 @@ def expand_ballots(ballots: Iterable[tuple[int, BallotChoice]]) -> list[BallotCh
     return [choice for number, choice in ballots for _ in range(number)]
 
 
+VECTOR_KEYS = {"option_count": "options", "tie_break_order": "lots", "passed": "carried"}
+"""Fields that have a different name in the test vectors."""
+
+
 def to_vector_json(value: PollQuestion | CountResult) -> Any:
     """Return the JSON form used in the test vectors."""
-    return json.loads(json.dumps(asdict(value)))
+    return json.loads(json.dumps({VECTOR_KEYS.get(name, name): field for name, field in asdict(value).items()}))
 
 
 METHOD_NAMES = list(tally.METHODS)

@@ -178,7 +178,7 @@ def test_storefront_commission_is_billed_once_due() -> None:
     def commission_message(number: int, amount_minor: int, currency: str = "EUR", **flags: bool) -> DirectMessage:
         body = {"amount_minor": amount_minor, "currency": currency, **flags}
         return cast(
-            "DirectMessage", SimpleNamespace(body=body, member_id=b"o" * 20, recipients=[BUYER], sent_ms=number)
+            "DirectMessage", SimpleNamespace(body=body, member_id=b"o" * 20, recipients=[BUYER], sent_at_ms=number)
         )
 
     messages = [
