@@ -38,7 +38,10 @@ def run_sql(data_dir: DataDirectory, *statements: str) -> None:
 
 @pytest.mark.parametrize("corruption", CORRUPTIONS)
 def test_acknowledged_data_survives_repair(scenario: CoopSnapshot, tmp_path: Path, corruption: str) -> None:
-    assert {run_trial(scenario, tmp_path / str(seed), corruption, seed) for seed in range(3)} <= {"repaired", "harmless"}
+    assert {run_trial(scenario, tmp_path / str(seed), corruption, seed) for seed in range(3)} <= {
+        "repaired",
+        "harmless",
+    }
 
 
 def test_data_is_lost_without_repair(scenario: CoopSnapshot, tmp_path: Path) -> None:
