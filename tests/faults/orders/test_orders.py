@@ -24,6 +24,7 @@ def _clean_up_templates() -> Iterator[None]:
     remove_templates()
 
 
+@pytest.mark.timeout(600)
 def test_shops_agree_under_random_faults() -> None:
     run_state_machine_as_test(
         OrderFaultMachine,
