@@ -106,7 +106,7 @@ def test_error_messages_are_translated_by_template() -> None:
     assert i18n.translate_message("row 3: price: 'dear' is not a number") == "row 3: price: 'dear' is not a number"
     with i18n.use_locale("de"):
         assert i18n.translate_message("row 3: price: 'dear' is not a number") == "Zeile 3: price: „dear“ ist keine Zahl"
-        assert i18n.translate_message("Page not found.") == "Unter dieser Adresse gibt es nichts."
+        assert i18n.translate_message("Page not found.") == "Seite nicht gefunden."
         assert i18n.translate_message("Something else: new") == "Something else: new"
         assert i18n.ngettext("{number} day", "{number} days", 1) == "1 Tag"
     assert i18n.get_locale() == "en"
