@@ -365,7 +365,7 @@ class SlotHolder:
 @pytest.mark.parametrize("bounded", [True, False])
 async def test_overload_returns_busy_but_block_requests_are_served(scenario: SyncScenario, bounded: bool) -> None:
     limiter: Any = scenario.anna.node.gossiper.request_limiter
-    limiter._max_concurrent = 2 if bounded else 10**6
+    limiter._max_queued = 2 if bounded else 10**6
     names = ("bert", "cora", "dora")
     peers = [
         await scenario.peers.enter_async_context(connect_peer(scenario.contexts[name], scenario.anna, _ignore))
