@@ -106,7 +106,8 @@ async def test_treasurer_views_and_settles_a_statement(
     for text in ("Statement for 2026-12", "The co-op owes you: €93.00", "€95.00", "−€95.00", "€7.00 in billable sales"):
         assert text in page.text
     assert (
-        "You owe the co-op: €95.00" in parse_page(await member.get(f"/admin/treasury/statement?member={other.hex()}")).text
+        "You owe the co-op: €95.00"
+        in parse_page(await member.get(f"/admin/treasury/statement?member={other.hex()}")).text
     )
     export = await member.get("/admin/treasury/statement?period=2026-12&format=csv")
     assert "anna,EUR,100.00,5.00,0.00,0.00,2.00,93.00,93.00" in export.text

@@ -84,7 +84,9 @@ async def test_invalid_body_returns_400(shop: RunningNode, body: bytes) -> None:
 
 async def test_non_json_content_type_is_rejected(shop: RunningNode) -> None:
     """This forces a CORS preflight for cross-site requests."""
-    response = await shop.request("POST", "/api/v1/shopping-lists/match", data=b"{}", headers={"Content-Type": "text/plain"})
+    response = await shop.request(
+        "POST", "/api/v1/shopping-lists/match", data=b"{}", headers={"Content-Type": "text/plain"}
+    )
     assert response.status == 415
     preflight = await shop.request("OPTIONS", "/api/v1/shopping-lists/match")
     assert (preflight.status, preflight.headers["Access-Control-Allow-Headers"]) == (204, "Content-Type")

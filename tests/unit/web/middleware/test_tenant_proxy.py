@@ -203,7 +203,9 @@ async def test_tenant_over_quota_can_still_delete(nodes: tuple[RunningNode, Runn
         disguised = await host.request("POST", f"/at/mill/admin/{path}", data=fields, headers=headers)
         assert disguised.status == 507, "regardless of URL encoding"
     assert "ask your host for more" in rejected.text
-    removed = await host.request("POST", "/at/mill/admin/stock/remove", data={"form": form, "sku": "P1"}, headers=headers)
+    removed = await host.request(
+        "POST", "/at/mill/admin/stock/remove", data={"form": form, "sku": "P1"}, headers=headers
+    )
     assert removed.status == 303
 
 
