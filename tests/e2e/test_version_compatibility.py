@@ -125,7 +125,7 @@ def search_and_order(buyer: ShopProcess, seller: ShopProcess, expected_stock: in
     assert get_stock_quantity(seller) == expected_stock
 
 
-def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess]) -> None:
+def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], future_source: Path) -> None:
     anna, bert, cora = shops
     assert isinstance(bert, VersionedShop)
     create_coop(shops)
