@@ -1,4 +1,4 @@
-"""This node's view of the co-op: genesis, state after the latest finalized block, and identities.
+"""The local view of the co-op: genesis, state after the latest finalized block, and identities.
 
 The view is immutable, so any thread may read it. A new block or identity statement produces a new one.
 """

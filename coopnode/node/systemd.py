@@ -18,17 +18,36 @@ RESTART_DELAY_S = 2
 """Delay before a restart; short because buyers are waiting."""
 
 
-_COMMON_HARDENING = (
-    "# Drop privileges that the node never "
-    "needs\nNoNewPrivileges=yes\nUMask=0077\nLockPersonality=yes\nMemoryDenyWriteExecute=yes\nRestrictAddressFamilies=AF_INET "
-    "AF_INET6 AF_UNIX "
-    "AF_NETLINK\nRestrictNamespaces=yes\nRestrictRealtime=yes\nRestrictSUIDSGID=yes\nSystemCallArchitectures=native\nSystemCallFilter=@system-service\nSystemCallErrorNumber=EPERM\n"
-)
-_SYSTEM_HARDENING = (
-    "SystemCallFilter=~@privileged\nPrivateDevices=yes\nPrivateTmp=yes\nProtectClock=yes\nProtectControlGroups=yes\nProtectHostname=yes\nProtectKernelLogs=yes\nProtectKernelModules=yes\nProtectKernelTunables=yes\nProtectProc=invisible\nRemoveIPC=yes\n# "
-    "Read access stays, since feeds may be files; only the data directory is "
-    "writable\nProtectSystem=strict\nProtectHome=read-only\n"
-)
+_COMMON_HARDENING = """\
+# Drop privileges that the node never needs
+NoNewPrivileges=yes
+UMask=0077
+LockPersonality=yes
+MemoryDenyWriteExecute=yes
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+SystemCallErrorNumber=EPERM
+"""
+_SYSTEM_HARDENING = """\
+SystemCallFilter=~@privileged
+PrivateDevices=yes
+PrivateTmp=yes
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+ProtectProc=invisible
+RemoveIPC=yes
+# Read access stays, since feeds may be files; only the data directory is writable
+ProtectSystem=strict
+ProtectHome=read-only
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -365,8 +365,8 @@ class GossipService:
         lagging_heads = await self._host.read(find_lagging_heads, self._context.scope)
         if self._context.publisher.phase is PublisherPhase.BEHIND:
             lagging_heads.extend(self._context.publisher.recovery_targets.values())
-        for head in lagging_heads:
-            self._host.sync_scheduler.schedule(head, connection)
+        for signed_head in lagging_heads:
+            self._host.sync_scheduler.schedule(signed_head, connection)
 
     def _start_request(self, connection: PeerConnection, request: messages.PeerRequest) -> None:
         """Serve a request in its own task. Disconnects a peer that exceeds the in-flight limit."""

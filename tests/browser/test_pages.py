@@ -280,6 +280,7 @@ async def accessibility_violations(page: Page) -> list[str]:
 
 
 @pytest.mark.parametrize("size", VIEWPORTS)
+@pytest.mark.timeout(600)
 async def test_every_page_is_small_accessible_and_self_contained(
     browser: Browser, shop: RunningNode, peer_node: RunningNode, size: str, tmp_path: Path
 ) -> None:

@@ -22,7 +22,7 @@ PLACEHOLDER = re.compile(r"\{\w+\}")
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("language", TRANSLATED_LANGUAGES)
 def test_every_message_is_translated(language: str) -> None:
-    """`make languages` adds new messages, which must then be translated by hand."""
+    """`make translations` adds new messages, which must then be translated by hand."""
     translations = {entry.id: entry.string for entry in load_catalog(language) if entry.id}
     extracted = {message_id for message_id, _ in extract_messages()}
     singular_ids = {entry if isinstance(entry, str) else entry[0] for entry in extracted}

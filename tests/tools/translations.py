@@ -1,6 +1,6 @@
 """Extract translatable messages and update the gettext catalogs.
 
-`make languages` adds new messages with empty translations, removes obsolete ones and recompiles the catalogs. A test
+`make translations` adds new messages with empty translations, removes obsolete ones and recompiles the catalogs. A test
 fails as long as a translation is missing.
 """
 
@@ -165,7 +165,7 @@ def compile_catalog(catalog: Catalog) -> bytes:
 def update_catalog(language: str) -> None:
     """Update and recompile a language's catalog."""
     old_catalog = load_catalog(language)
-    comment = f"# {LANGUAGES[language]} translations of the web pages. Run `make languages` to update this file."
+    comment = f"# {LANGUAGES[language]} translations of the web pages. Run `make translations` to update this file."
     new_catalog = Catalog(
         language,
         DOMAIN,

@@ -28,7 +28,7 @@ def pickup_route() -> None:
 @click.option("--per-km", default="0", help="Fee per started kilometer, from you via the sellers to the buyer.")
 @click.option("--currency", help="Currency of these fees. Default: the configured currency.")
 @click.option("--within", "within_km", type=click.FloatRange(0.001, 21_000), help="Maximum distance in kilometers.")
-@click.option("--max-kg", "most_kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
+@click.option("--max-kg", "max_kg", type=click.FloatRange(0.001, 1_000_000), help="Maximum load in kilograms.")
 @click.option("--tax", type=click.FloatRange(0, 100), help="Tax rate included in the fees, in percent.")
 @json_option
 @with_examples(

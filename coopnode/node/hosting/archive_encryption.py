@@ -55,13 +55,13 @@ def open_encryptor(file: BinaryIO, code: bytes) -> Iterator[BinaryIO]:
     reader, writer = os.pipe()
 
     def encrypt() -> None:
-        with open(reader, "rb") as plaintext:
+        with os.fdopen(reader, "rb") as plaintext:
             pyrage.encrypt_io(plaintext, target, [recipient])
 
     with ThreadPoolExecutor(1) as executor:
         result = executor.submit(encrypt)
         try:
-            with open(writer, "wb") as stream:
+            with os.fdopen(writer, "wb") as stream:
                 yield stream
         finally:
             result.exception()  # waits for the thread
@@ -79,7 +79,7 @@ class ArchiveDecryptor:
         self._source = _FileAdapter(file, MAGIC)
         self._has_output = False
         reader, writer = os.pipe()
-        self._plaintext = open(reader, "rb")  # noqa: SIM115 (closed by `close`)
+        self._plaintext = os.fdopen(reader, "rb")
         self._executor = ThreadPoolExecutor(1)
         self._result = self._executor.submit(self._decrypt, writer, identity)
 
@@ -101,7 +101,7 @@ class ArchiveDecryptor:
         self._executor.shutdown()
 
     def _decrypt(self, writer: int, identity: Any) -> None:
-        with suppress(BrokenPipeError), open(writer, "wb") as plaintext:
+        with suppress(BrokenPipeError), os.fdopen(writer, "wb") as plaintext:
             import pyrage
 
             pyrage.decrypt_io(self._source, plaintext, [identity])

@@ -54,7 +54,7 @@ class MessageThread:
 
 
 class MessageBox:
-    """This node's messages within one transaction. Follow-up work is collected in `post_commit`."""
+    """The node's messages within one transaction. Follow-up work is collected in `post_commit`."""
 
     def __init__(self, tx: Transaction, context: NodeContext) -> None:
         self.tx = tx

@@ -130,10 +130,10 @@ class SyncScheduler:
         queued_heads = [job.head for stream, job in self._jobs.items() if stream not in active]
         counts = await self._host.read(_count_records, [head.stream for head in queued_heads])
         queued = []
-        for head, (stored, out_of_scope) in zip(queued_heads, counts, strict=True):
-            records = max(0, head.record_count - out_of_scope)
+        for signed_head, (stored, out_of_scope) in zip(queued_heads, counts, strict=True):
+            records = max(0, signed_head.record_count - out_of_scope)
             queued.append(
-                StreamSyncProgress(head.stream, records, max(0, records - stored), 0, 0, 0, 0.0, is_active=False)
+                StreamSyncProgress(signed_head.stream, records, max(0, records - stored), 0, 0, 0, 0.0, is_active=False)
             )
         return [*active.values(), *queued]
 

@@ -84,8 +84,8 @@ def decode_proved_records(data: bytes) -> ProvedRecordBundle:
     value = validation.check_row(decode(data, MAX_PROVED_BYTES), _BUNDLE)
     decoded_heads = [head.decode_head(encoded) for encoded in value[2]]
     rows = []
-    for index, collection, key, record, proof in value[3]:
+    for index, collection, key, record, record_proof in value[3]:
         if index >= len(decoded_heads):
             raise ProtocolError(RejectionReason.OUT_OF_RANGE, "a record refers to a head that is not in the bundle")
-        rows.append(ProvedRecord(decoded_heads[index], collection, key, record, proof))
+        rows.append(ProvedRecord(decoded_heads[index], collection, key, record, record_proof))
     return ProvedRecordBundle(value[1], tuple(rows))

@@ -36,7 +36,8 @@ def format_diagnostic(value: Any) -> str:
         case list():
             return f"[{', '.join(map(format_diagnostic, value))}]"
         case dict():
-            return f"{{{', '.join(f'{format_diagnostic(key)}: {format_diagnostic(item)}' for key, item in value.items())}}}"
+            pairs = (f"{format_diagnostic(key)}: {format_diagnostic(item)}" for key, item in value.items())
+            return "{" + ", ".join(pairs) + "}"
         case _:
             return json.dumps(value)
 

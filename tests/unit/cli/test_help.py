@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import re
 import subprocess
 import sys
@@ -208,3 +209,20 @@ def test_each_group_is_complete_when_loaded_alone() -> None:
     )
     result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert result.stdout.strip() == "[]"
+
+
+def test_every_option_matches_a_parameter_of_its_command() -> None:
+    pending: list[click.Command] = [main]
+    checked = 0
+    while pending:
+        command = pending.pop()
+        if isinstance(command, click.Group):
+            context = click.Context(command)
+            pending += filter(None, (command.get_command(context, name) for name in command.list_commands(context)))
+        elif command.callback is not None:
+            signature = inspect.signature(command.callback)
+            values = {option.name: None for option in command.params if option.name and option.expose_value}
+            injected = [None for name in signature.parameters if name in ("state", "context")]
+            signature.bind(*injected, **values)
+            checked += 1
+    assert checked > 100

@@ -59,10 +59,10 @@ def test_missing_node_error_suggests_init(tmp_path: Path) -> None:
     assert not data_dir.exists()
     with pytest.raises(NodeError, match="Create one with: coopnode init"):
         open_member(data_dir, FakeClock(), "nobody")
-    with pytest.raises(NodeError, match="Cannot use the data directory .*: No such file"):
+    with pytest.raises(NodeError, match=r"Cannot use the data directory .*: No such file"):
         data_dir.lock()
     (tmp_path / "file").write_text("")
-    with pytest.raises(NodeError, match="Cannot create the directory .*: Not a directory"):
+    with pytest.raises(NodeError, match=r"Cannot create the directory .*: Not a directory"):
         DataDirectory(tmp_path / "file" / "below").create()
     data_dir.create()
     data_dir.create()

@@ -120,7 +120,7 @@ def test_bit_flip_in_seed_or_log_is_reported_as_damage(tmp_path: Path) -> None:
 
 def test_missing_or_newer_file_gives_clear_error(tmp_path: Path) -> None:
     path = tmp_path / "keys.json"
-    with pytest.raises(NodeError, match="Cannot read the key file .*: No such file or directory"):
+    with pytest.raises(NodeError, match=r"Cannot read the key file .*: No such file or directory"):
         keystore.load_keys(path, None)
     path.write_text('{"version": 2}')
     with pytest.raises(NodeError, match=r"was written by a newer version of coopnode\. Install that version\."):

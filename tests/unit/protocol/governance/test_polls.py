@@ -167,7 +167,7 @@ def test_ballot_needs_eligible_voter_and_valid_choice() -> None:
             polls.check_ballot(make_ballot(VOTERS[0], choice), MOTION)
 
 
-# Tie-breaking
+# How ties are broken
 
 
 def test_tie_break_order_is_a_permutation_seeded_by_parent_block() -> None:

@@ -1,4 +1,7 @@
-"""Tests for a single teller's Simplex voting and finalization rules. See tests/faults/consensus for multi-teller runs."""
+"""Tests for a single teller's Simplex voting and finalization rules.
+
+See tests/faults/consensus for multi-teller runs.
+"""
 
 from __future__ import annotations
 

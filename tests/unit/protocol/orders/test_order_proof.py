@@ -103,14 +103,14 @@ def test_order_is_verified_from_coop_id_alone(chain: RecordingCoop) -> None:
 
 def test_missing_forged_or_duplicate_messages_are_rejected(chain: RecordingCoop) -> None:
     quote_request, quote, order, accepted = make_accepted_order_messages(chain)
-    for messages in (
+    for thread_messages in (
         [quote_request, quote, accepted],
         [quote_request, quote, quote],
         [quote_request, order, accepted],
         [quote_request, accepted],
     ):
         with raises_rejection(RejectionReason.PROOF_MISMATCH):
-            order_proof.verify_order_proof(make_proof(chain, messages), chain.coop_id)
+            order_proof.verify_order_proof(make_proof(chain, thread_messages), chain.coop_id)
     comment = make_message(chain, BERT, 0, 2, step="say", text="Hello")
     with raises_rejection(RejectionReason.PROOF_MISMATCH):
         order_proof.verify_order_proof(make_proof(chain, [quote_request, comment]), chain.coop_id)
@@ -123,13 +123,13 @@ def test_missing_forged_or_duplicate_messages_are_rejected(chain: RecordingCoop)
 
 def test_proof_must_contain_exactly_one_order(chain: RecordingCoop) -> None:
     quote_request, quote, *_ = make_accepted_order_messages(chain)
-    for messages in (
+    for thread_messages in (
         [],
         [quote],
         [quote_request, make_message(chain, BERT, 0, 1, thread_byte=1, step="say", text="Hello")],
     ):
         with raises_rejection(RejectionReason.NOT_A_PARTY):
-            order_proof.verify_order_proof(make_proof(chain, messages), chain.coop_id)
+            order_proof.verify_order_proof(make_proof(chain, thread_messages), chain.coop_id)
 
 
 def test_proof_must_include_identities_of_both_parties(chain: RecordingCoop) -> None:

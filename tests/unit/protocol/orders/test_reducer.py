@@ -148,7 +148,7 @@ def test_receiving_lines_without_shipment_number_leaves_shipments_open(accepted_
     assert get_line_counts(accepted_order, "received") == [6, 2]
 
 
-# Cancellations and returns
+# Canceling and returning goods
 
 
 def test_buyer_can_cancel_only_unshipped_quantities(accepted_order: OrderHarness) -> None:
