@@ -93,7 +93,7 @@ def test_sharded_database_matches_single_server(store: Database, tmp_path: Path)
         for read in (read_by_iteration, read_by_scan, read_by_prefetch):
             assert store.read(read) == plain.read(read) != {}
         if len(change) == 3_000:
-            counts = "SELECT (SELECT count(*) FROM chunk_body_0), (SELECT count(*) FROM chunk_body_1)"
+            counts = "SELECT (SELECT count(*) FROM chunk_bodies_0), (SELECT count(*) FROM chunk_bodies_1)"
             assert all(store.read(lambda tables, sql: tables.connection.execute(sql).fetchone(), counts))
 
 
