@@ -145,7 +145,7 @@ def _store_heads(tables: Transaction, signed_heads: list[SignedHead]) -> None:
             data,
             ENV.now_ms(),
         )
-        tables.catalogs.set_head(tables.catalogs.get_or_create_stream(head.stream), data)
+        tables.catalogs.set_head(tables.catalogs.get_or_create_stream(signed_head.stream), data)
 
 
 def _add_peer_address(tables: Transaction, url: str) -> None:

@@ -3,4 +3,4 @@
 The pure protocol rules are in the `protocol` package; this package does the I/O.
 """
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"

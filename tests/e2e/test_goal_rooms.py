@@ -86,7 +86,7 @@ async def agree_on_goal(page: Page, room: str, sellers: list[ShopProcess]) -> No
 
 async def buy_plan_items(page: Page, room_url: str) -> None:
     """Have the bakery buy the plan's items from two sellers and link both orders to the plan."""
-    await page.get_by_text("Add task").click()
+    await page.get_by_text("Add task", exact=True).click()
     await page.locator("#task").get_by_label("Task", exact=True).fill("Mount it all")
     await page.get_by_label("Items to buy").fill("1 solar panel 430 W\n1 heat pump for hot water")
     await page.locator("#task").get_by_role("button", name="Save").click()
@@ -169,7 +169,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     for months, value in ((3, "4300"), (2, "3100")):
         do_action(bakery, room, "reading", value=value, on=f"{now - timedelta(days=30 * months):%Y-%m-%d}")
     await page.goto(room_url)
-    await page.get_by_text("Add check-in").click()
+    await page.get_by_text("Add check-in", exact=True).click()
     await page.get_by_label("Value", exact=True).fill("2550")
     await page.locator("#reading").get_by_role("button", name="Save").click()
     await expect(page.get_by_text("3 check-ins")).to_be_visible()
