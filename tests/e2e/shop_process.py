@@ -194,9 +194,9 @@ def create_coop_with_cli(shops: list[ShopProcess]) -> None:
     for shop in others:
         shop.cli("coop", "join", invitation)
     for shop in shops:
-        wait_until(lambda shop=shop: shop.status()["is_member"], f"{shop.home.name} to be admitted")  # type: ignore[misc]
+        wait_until(lambda shop=shop: shop.get_status()["is_member"], f"{shop.home.name} to be admitted")  # type: ignore[misc]
     for shop in shops:
-        wait_until(lambda shop=shop: shop.status()["publishing"] == "ready", f"{shop.home.name} to be ready")  # type: ignore[misc]
+        wait_until(lambda shop=shop: shop.get_status()["publishing"] == "ready", f"{shop.home.name} to be ready")  # type: ignore[misc]
 
 
 def start_all(shops: list[ShopProcess]) -> None:

@@ -137,7 +137,7 @@ class RestoreScenario:
     def recover_from_key(self) -> None:
         """Delete all of a member's data and recover with the recovery key."""
         name = self.rng.choice(NAMES)
-        self.steps.append(f"regain {name}")
+        self.steps.append(f"recover {name}")
         advance_time(self.net)  # A key change voids ballots in an open poll unless the node casts them again.
         before, member_id = self.capture_peer_state(name), self.net[name].member_id
         self.net.stop(name)
