@@ -25,7 +25,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import audit
 from coopnode.governance.members import founding
-from coopnode.inventory import feeds
+from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.notifications import scheduler
@@ -288,7 +288,7 @@ class ControlServer:
     async def _add_feed(self, **arguments: Any) -> Json:
         """Add a feed and run it immediately."""
         context = self._node.context
-        result = await self._node.run_action(lambda tx: feeds.operations.add_feed(tx, context, **arguments))
+        result = await self._node.run_action(lambda tx: feed_operations.add_feed(tx, context, **arguments))
         self._node.feeds.wake()
         return result
 
