@@ -123,7 +123,7 @@ def test_verifier_accepts_state_proofs_after_reconvening(tmp_path: Path, create_
 
     def add_vector() -> None:
         expected = {"slot": chain.check().slot, "time_ms": chain.state.time_ms}
-        inputs = {"data": chain.extract().hex(), "coop": chain.coop_id.hex()}
+        inputs = {"data": chain.build_proof().hex(), "coop": chain.coop_id.hex()}
         vectors.append({"name": str(len(vectors)), "op": "extract", "in": inputs, "expect": "ok", "out": expected})
 
     chain.commit_block()
