@@ -42,6 +42,7 @@ def main(args: list[str] | None = None, out: TextIO = sys.stdout) -> int:
         suppress_health_check=list(HealthCheck),
         phases=[Phase.generate],  # shrinking takes longer than finding another failure
     )
+    previous_seed = core.global_force_seed
     try:
         while EVENT_COUNTS["steps"] < options.steps and failure is None:
             core.global_force_seed = seed  # same mechanism as the Hypothesis pytest plugin
@@ -53,6 +54,7 @@ def main(args: list[str] | None = None, out: TextIO = sys.stdout) -> int:
             out.write(f"{EVENT_COUNTS['steps']:,} steps in {EVENT_COUNTS['markets']:,} markets\n")
             out.flush()
     finally:
+        core.global_force_seed = previous_seed  # later tests may run in this process
         remove_templates()
     for event, count in EVENT_COUNTS.most_common():
         out.write(f"{count:>10,}  {event}\n")

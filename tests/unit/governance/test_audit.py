@@ -92,7 +92,7 @@ def test_audit_handles_key_rotations(three_members: InMemoryCoop) -> None:
 @pytest.mark.on_file
 def test_tampered_block_is_reported_and_stops_audit(three_members: InMemoryCoop) -> None:
     run_poll(three_members, YES)
-    corrupt_row(three_members, "anna", "page", "slot = 2")
+    corrupt_row(three_members, "anna", "blocks", "slot = 2")
     report = run_audit(three_members)
     assert [(fault.block, fault.reason) for fault in report.faults] == [(2, "bad_signature")]
     assert (report.last_slot, report.to_json()["sound"]) == (1, False)
@@ -102,7 +102,7 @@ def test_tampered_block_is_reported_and_stops_audit(three_members: InMemoryCoop)
 def test_corrupt_ballot_leaves_tally_accepted_as_signed(three_members: InMemoryCoop) -> None:
     poll = run_poll(three_members, YES)
     condition = f"member_id = x'{three_members['bert'].member_id.hex()}'"
-    corrupt_row(three_members, "anna", "archive", f"kind = 'ballot' AND {condition}")
+    corrupt_row(three_members, "anna", "poll_archive", f"kind = 'ballot' AND {condition}")
     report = run_audit(three_members)
     assert ([poll_id.hex() for _, poll_id, _ in report.unverified], report.recounted, report.faults) == ([poll], 0, [])
 
