@@ -35,7 +35,7 @@ def on_page_markdown(markdown: str, **_: object) -> str:
 
 def render_cli() -> str:
     """Return a section for every command."""
-    return "\n\n".join(_iter_command_blocks(click.Context(main, info_name="coopnode")))
+    return "\n\n".join(_iter_command_blocks(click.Context(main, info_name="coopnode", **main.context_settings)))
 
 
 def _iter_command_blocks(context: click.Context) -> Iterator[str]:

@@ -217,7 +217,7 @@ def test_every_option_matches_a_parameter_of_its_command() -> None:
     while pending:
         command = pending.pop()
         if isinstance(command, click.Group):
-            context = click.Context(command)
+            context = click.Context(command, **main.context_settings)
             pending += filter(None, (command.get_command(context, name) for name in command.list_commands(context)))
         elif command.callback is not None:
             signature = inspect.signature(command.callback)
