@@ -159,13 +159,16 @@ class ProxyNetwork:
         return int(server.sockets[0].getsockname()[1])
 
     async def _stop(self) -> None:
+        # asyncio leaks a socket if its server closes between accept() and the start of the handler. So stop accepting,
+        # let every accepted connection reach its handler and be reset there, and only then close the servers.
+        for server in self._servers:
+            self._loop.remove_reader(server.sockets[0].fileno())
+        while asyncio.all_tasks() - {asyncio.current_task()}:
+            for task in self._tasks:
+                task.cancel()
+            await asyncio.sleep(0)
         for server in self._servers:
             server.close()
-        for connection in list(self._connections):
-            connection.reset()
-        for task in list(self._tasks):
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def _update_partitions(
         self, side_a: frozenset[str] | None, side_b: frozenset[str], mode: PartitionMode

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import hashlib
 import os
 import random
@@ -10,6 +11,7 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 
@@ -193,3 +195,17 @@ def test_partition_rejects_unidentified_callers(network: ProxyNetwork, echo: Ech
     network.partition(["client"], ["other"], PartitionMode.REFUSE)
     with pytest.raises(ConnectionResetError), connect(url) as sock:
         sock.recv(10)
+
+
+def test_stopping_closes_connections_that_were_just_accepted() -> None:
+    """A leaked socket raises a ResourceWarning, which the test configuration turns into a failure."""
+    release = threading.Event()
+    with ProxyNetwork() as network:
+        port = int(network.add_proxy("shop", lambda: None).rpartition(":")[2])
+        network._loop.call_soon_threadsafe(release.wait)
+        client = socket.create_connection(("127.0.0.1", port), timeout=30)
+        threading.Timer(0.05, release.set).start()  # the loop then sees the connection and the stop request together
+    with client, suppress(ConnectionResetError):
+        assert client.recv(1) == b""
+    del network
+    gc.collect()
