@@ -43,8 +43,8 @@ def look_up_barcode(
     digits = "".join(gtin.split()).replace("-", "")
     if not is_valid_gtin(digits):
         raise InvalidInputError(
-            f"'{gtin[:40]}' is not a valid barcode: a GTIN has 8, 12, 13 or 14 digits and ends with a matching "
-            "check digit."
+            "'{gtin}' is not a valid barcode: a GTIN has 8, 12, 13 or 14 digits and ends with a matching check digit.",
+            gtin=gtin[:40],
         )
     results = search_service.search(
         tx, SearchQuery(digits, grouping=ProductGrouping.NONE, limit=MAX_PAGE_SIZE, facets=False)

@@ -74,10 +74,16 @@ def resolve_member(text: str, members: Iterable[tuple[bytes, str]], list_command
     if len(matches) == 1:
         return matches[0]
     if not matches:
-        raise NotFoundError(f"No member is named '{truncate_input(text)}'. Run `{list_command}` to list names and IDs.")
+        raise NotFoundError(
+            "No member is named '{text}'. Run `{list_command}` to list names and IDs.",
+            text=truncate_input(text),
+            list_command=list_command,
+        )
     names = dict(candidates)
     listing = ", ".join(
         f"{names[member_id]} ({member_id.hex()[:SHORT_ID_LENGTH]})" for member_id in matches[:MAX_LISTED_MATCHES]
     )
     more = "" if len(matches) <= MAX_LISTED_MATCHES else f" and {len(matches) - MAX_LISTED_MATCHES} more"
-    raise InvalidInputError(f"'{text}' matches {listing}{more}. Enter more of the name, or the ID.")
+    raise InvalidInputError(
+        "'{text}' matches {listing}{more}. Enter more of the name, or the ID.", text=text, listing=listing, more=more
+    )

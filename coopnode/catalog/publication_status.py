@@ -6,6 +6,7 @@ Read-only. Results are sentences or JSON for the RPC operations.
 from __future__ import annotations
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublicationStatus
 from coopnode.common.i18n import _, format_integer, ngettext, translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
@@ -20,7 +21,7 @@ MAX_SILENT_SALE_ATTEMPTS = 3
 """Failed attempts to report a sale to a connected shop before the operator is warned."""
 
 
-def get_publication_status(tx: Transaction, context: NodeContext) -> Json:
+def get_publication_status(tx: Transaction, context: NodeContext) -> PublicationStatus:
     """Return whether this node is publishing its changes and, if not, why."""
     phase = context.publisher.phase
     reason = context.publisher.halt_reason
@@ -44,7 +45,14 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Json:
             rule=rule,
             seconds=max(wait_s, 1),
         )
-    return {"publishing": phase.value, "why": reason, "waiting": tx.pending_edits.count()}
+    has_duplicate_node = phase is PublisherPhase.HALTED and reason.startswith("another node")
+    return PublicationStatus(phase.value, reason, tx.pending_edits.count(), has_duplicate_node)
+
+
+def legacy_publication_status(tx: Transaction, context: NodeContext) -> Json:
+    """Return the publication status as untyped data."""
+    status = get_publication_status(tx, context)
+    return {"publishing": status.state, "why": status.reason, "waiting": status.pending_records}
 
 
 def get_replication_status(context: NodeContext, members: list[Json]) -> Json:

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from inspect import cleandoc
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
@@ -17,6 +17,9 @@ from coopnode.cli import output
 from coopnode.cli.rpc_client import RpcClient, connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+
+if TYPE_CHECKING:
+    from coopnode.common.rpc import ResultT, RpcRequest
 
 PASSPHRASE_ENV_VAR = "COOPNODE_PASSPHRASE"  # noqa: S105 - (a variable name, not a secret)
 PASSPHRASE_FILE_ENV_VAR = "COOPNODE_PASSPHRASE_FILE"  # noqa: S105 - (a variable name, not a secret)
@@ -42,6 +45,21 @@ class CliContext:
             yield client
         finally:
             client.close()
+
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run one operation and return its result."""
+        with self.open_client() as client:
+            return client.execute(request)
+
+    def execute_and_broadcast(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation that sends something to other members, and warn if the node is not running."""
+        with self.open_client() as client:
+            result = client.execute(request)
+            if not client.is_running and len(client.call("coop.show")["members"]) > 1:
+                output.print_note(
+                    "The node is not running. Other members will receive this after the next `coopnode run`."
+                )
+        return result
 
     def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
         """Call one operation and return its result."""
@@ -92,7 +110,11 @@ def read_passphrase_from_env() -> str | None:
         try:
             return Path(file).read_text("utf-8").rstrip("\r\n")
         except (OSError, ValueError) as error:
-            raise NodeError(f"Cannot read the file {file} named by {PASSPHRASE_FILE_ENV_VAR}.") from error
+            raise NodeError(
+                "Cannot read the file {file} named by {passphrase_file_env_var}.",
+                file=file,
+                passphrase_file_env_var=PASSPHRASE_FILE_ENV_VAR,
+            ) from error
     return os.environ.get(PASSPHRASE_ENV_VAR)
 
 

@@ -12,9 +12,12 @@ import time
 import unicodedata
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 import click
+
+if TYPE_CHECKING:
+    from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
 
 PROGRESS_LINE_INTERVAL_S = 5.0
 MAX_SYNC_LINES = 10
@@ -51,7 +54,9 @@ def print_note(text: str) -> None:
 
 def print_json(value: Any) -> None:
     """Print JSON as plain ASCII, which is safe in a terminal."""
-    click.echo(json.dumps(value, indent=2).replace("\x7f", "\\u007f"))
+    import msgspec
+
+    click.echo(json.dumps(msgspec.to_builtins(value), indent=2).replace("\x7f", "\\u007f"))
 
 
 def print_table(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
@@ -268,16 +273,36 @@ def format_stock(stock: dict[str, Any] | None) -> str:
     return {True: "in stock", False: "out of stock", None: ""}[stock["available"]]
 
 
-def print_published(response: dict[str, Any], message: str, *, as_json: bool) -> None:
+def print_published(result: PublishResult, message: str, *, as_json: bool) -> None:
+    """Print the result of a change to published data, followed by the publication status."""
+    if as_json:
+        print_json(result)
+        return
+    print_line(message)
+    print_publication_status(result.publication)
+
+
+def print_publication_status(status: PublicationStatus) -> None:
+    """Print to standard error whether changes are waiting to be published, and why."""
+    reason = f": {status.reason}." if status.reason else "."
+    if status.pending_records:
+        print_note(f"{pluralize(status.pending_records, 'record')} still to be published{reason}")
+    elif status.state != "ready":
+        print_note(f"Publishing is {status.state}{reason}")
+    if status.has_duplicate_node:
+        print_note("Two nodes are using your keys. Stop one of them, then run `coopnode takeover` on the other.")
+
+
+def legacy_print_published(response: dict[str, Any], message: str, *, as_json: bool) -> None:
     """Print the result of a change to published data, followed by the publishing status."""
     if as_json:
         print_json(response)
         return
     print_line(message)
-    print_publishing_status(response)
+    legacy_print_publishing_status(response)
 
 
-def print_publishing_status(response: dict[str, Any]) -> None:
+def legacy_print_publishing_status(response: dict[str, Any]) -> None:
     """Print to standard error whether changes are waiting to be published, and why."""
     if response["publishing"] == "ready" and not response["waiting"]:
         return

@@ -10,11 +10,14 @@ import socket
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from coopnode.common.data_dir import DataDirectory, RuntimeInfo, read_runtime_info
 from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
+
+if TYPE_CHECKING:
+    from coopnode.common.rpc import ResultT, RpcRequest
 
 LOCK_TIMEOUT_S = 3.0
 """How long to wait for a data directory locked by another process."""
@@ -44,6 +47,9 @@ class RpcClient(Protocol):
     @property
     def is_running(self) -> bool:
         """Whether calls go to a running node instead of directly to its data directory."""
+
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation and return its result. Raises NodeError or StorageError."""
 
     def call(self, name: str, /, **arguments: Any) -> Json:
         """Call an operation and return its result. Raises NodeError or StoreError."""
@@ -100,16 +106,33 @@ class SocketRpcClient:
         try:
             _open_socket(runtime_info.socket, _CONNECT_TIMEOUT_S).close()
         except PermissionError as error:
-            raise NodeError(f"The node in {data_dir.path} belongs to another user of this machine.") from error
+            raise NodeError(
+                "The node in {path} belongs to another user of this machine.", path=data_dir.path
+            ) from error
         except OSError:
             return None
         return cls(runtime_info)
 
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation over the socket."""
+        import msgspec
+
+        from coopnode.common.rpc import get_operation_name, get_result_type
+
+        arguments = msgspec.to_builtins(request, builtin_types=(bytes,))
+        timeout_s = None if request.is_long_running else _RESPONSE_TIMEOUT_S
+        response = self.send(get_operation_name(type(request)), arguments, timeout_s)
+        result: ResultT = msgspec.convert(response, get_result_type(type(request)))
+        return result
+
     def call(self, name: str, /, **arguments: Any) -> Json:
         """Call an operation over the socket."""
+        return self.send(name, arguments, None if name in _LONG_RUNNING_OPERATIONS else _RESPONSE_TIMEOUT_S)
+
+    def send(self, name: str, arguments: Json, timeout_s: float | None = _RESPONSE_TIMEOUT_S) -> Json:
+        """Send an operation's arguments as plain data and return its result likewise. Raises NodeError."""
         import msgpack
 
-        timeout_s = None if name in _LONG_RUNNING_OPERATIONS else _RESPONSE_TIMEOUT_S
         status, data = self._post(name, msgpack.packb(arguments, use_bin_type=True), timeout_s)
         try:
             response: Json = msgpack.unpackb(data, raw=False)

@@ -7,6 +7,7 @@ when the node next starts.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from typing import Any
 
 from coopnode.catalog.queries import CatalogReader
@@ -15,6 +16,7 @@ from coopnode.cli import output
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.common.errors import NodeError
+from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members import keys
@@ -65,6 +67,30 @@ class LocalRpcClient:
         """The node context, for commands that go on to run the node."""
         return self._context
 
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an operation. Raises NodeError if it needs a running node."""
+        local_operations: dict[type[RpcRequest[Any]], Callable[[Any], Any]] = {
+            # Catalog
+            # Governance
+        }
+        run: Callable[[Any], Any] = local_operations.get(type(request)) or self._run_in_transaction
+        result: ResultT = run(request)
+        return result
+
+    def _run_in_transaction(self, request: RpcRequest[Any]) -> Any:
+        name = get_operation_name(type(request))
+        if name not in registry.OPERATIONS:
+            raise NodeError(
+                "No node is running in {path}. Start it with `coopnode run`.", path=self._context.data_dir.path
+            )
+        operation = registry.get_operation(name)
+        if operation.is_read_only:
+            return self._context.database.read(operation.run, self._context, request)[0]
+        result, post_commit = self._context.write(operation.run, self._context, request)
+        # Update the high-water mark with every stored head, or the next start would assume a restored backup.
+        self._context.mark_announced(post_commit)
+        return result
+
     def call(self, name: str, /, **arguments: Any) -> Json:
         """Run an operation in a single transaction."""
         if name == "search":
@@ -80,8 +106,8 @@ class LocalRpcClient:
             raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
         operation = registry.require_operation(name)
         if operation.is_read_only:
-            return self._context.database.read(operation.run, self._context, **arguments)[0]
-        result, post_commit = self._context.write(operation.run, self._context, **arguments)
+            return self._context.database.read(operation.run_legacy, self._context, **arguments)[0]
+        result, post_commit = self._context.write(operation.run_legacy, self._context, **arguments)
         # Update the high-water mark with every stored head, or the next start would assume a restored backup.
         self._context.mark_announced(post_commit)
         return result

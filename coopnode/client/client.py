@@ -179,6 +179,8 @@ def _wait_for_retry(retries: int, error: Exception) -> int:
     if isinstance(error, NodeError) and (retries >= _MAX_RETRIES or error.status not in (429, 503)):
         raise error
     if retries >= _MAX_RETRIES:
-        raise NodeError(f"Lost the connection to the node: {error}.", status=503, problem="unreachable") from error
+        raise NodeError(
+            "Lost the connection to the node: {reason}.", reason=error, status=503, problem="unreachable"
+        ) from error
     time.sleep(RETRY_DELAY_S)
     return retries + 1

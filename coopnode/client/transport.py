@@ -103,7 +103,9 @@ class HttpTransport:
     def _open(self, url: str, headers: dict[str, str], body: bytes | None = None) -> http.client.HTTPResponse:
         """Send a request. Raises NodeError on an error response or a connection failure."""
         if not url.startswith(("http://", "https://")):
-            raise NodeError(f"Invalid node URL '{url}': it must start with http:// or https://.", problem="bad_input")
+            raise NodeError(
+                "Invalid node URL '{url}': it must start with http:// or https://.", url=url, problem="bad_input"
+            )
         request = urllib.request.Request(url, body, {"Accept-Encoding": "gzip", **headers})  # noqa: S310 - - scheme checked above
         try:
             response = urllib.request.urlopen(request, timeout=self._timeout_s)  # noqa: S310
@@ -113,7 +115,11 @@ class HttpTransport:
             raise _parse_error(error) from None
         except CONNECTION_ERRORS as error:
             raise NodeError(
-                f"Cannot connect to the node at {self.url}: {error}.", status=503, problem="unreachable"
+                "Cannot connect to the node at {url}: {reason}.",
+                url=self.url,
+                reason=error,
+                status=503,
+                problem="unreachable",
             ) from error
         assert isinstance(response, http.client.HTTPResponse)
         return response
@@ -129,7 +135,8 @@ def _parse_error(error: urllib.error.HTTPError) -> NodeError:
         problem = msgspec.json.decode(body, type=ProblemDetails)
     except msgspec.DecodeError:
         return NodeError(
-            f"Unexpected response with status {error.code}. Check that the URL points to a node.",
+            "Unexpected response with status {code}. Check that the URL points to a node.",
+            code=error.code,
             status=error.code,
             problem="no_node",
         )

@@ -158,14 +158,19 @@ def _merge_sources(path: Path) -> NodeConfig:
         if name not in types:
             suggestions = get_close_matches(name.lower(), types, 1)
             hint = f"Did you mean '{suggestions[0]}'?" if suggestions else f"The settings are: {', '.join(types)}."
-            raise NodeError(f"{_describe_source(path, name)} is not a setting. {hint}")
+            raise NodeError("{path} is not a setting. {hint}", path=_describe_source(path, name), hint=hint)
         if _has_oversized_int(value):
-            raise NodeError(f"{_describe_source(path, name)} is far too large.")
+            raise NodeError("{path} is far too large.", path=_describe_source(path, name))
         if types[name] is tuple and type(value) is list and all(type(item) is str for item in value):
             values[name] = tuple(value)
         elif type(value) is not types[name]:
             actual = "" if name in SECRET_SETTINGS else f", not {value!r}"
-            raise NodeError(f"{_describe_source(path, name)} must be {_TYPE_DESCRIPTIONS[types[name]]}{actual}.")
+            raise NodeError(
+                "{path} must be {type_descriptions}{actual}.",
+                path=_describe_source(path, name),
+                type_descriptions=_TYPE_DESCRIPTIONS[types[name]],
+                actual=actual,
+            )
     config = replace(NodeConfig(), **values)
     return replace(config, public_url=config.public_url.strip())
 
@@ -182,68 +187,97 @@ def _validate_config(path: Path, config: NodeConfig) -> None:
     try:
         validation.text(1, MAX_NAME_BYTES)(config.name, "name")
     except ProtocolError as rejection:
-        raise NodeError(f"Invalid settings in {path}: {rejection.detail}.") from rejection
+        raise NodeError("Invalid settings in {path}: {detail}.", path=path, detail=rejection.detail) from rejection
     if not config.host.strip():
         raise NodeError(
-            f"{_describe_source(path, 'host')} must not be empty: use 127.0.0.1 for local access only, or "
-            "0.0.0.0 for all interfaces."
+            "{path} must not be empty: use 127.0.0.1 for local access only, or 0.0.0.0 for all interfaces.",
+            path=_describe_source(path, "host"),
         )
     if not 0 <= config.port <= 65535:
-        raise NodeError(f"{_describe_source(path, 'port')} must be from 0 to 65535, not {config.port}.")
+        raise NodeError(
+            "{path} must be from 0 to 65535, not {port}.", path=_describe_source(path, "port"), port=config.port
+        )
     _validate_replica(path, config)
     if not 0 <= config.workers <= MAX_WORKERS:
-        raise NodeError(f"{_describe_source(path, 'workers')} must be from 0 to {MAX_WORKERS}, not {config.workers}.")
+        raise NodeError(
+            "{path} must be from 0 to {limit}, not {workers}.",
+            path=_describe_source(path, "workers"),
+            limit=MAX_WORKERS,
+            workers=config.workers,
+        )
     if not 0 <= config.requests_a_minute <= MAX_REQUESTS_PER_MINUTE:
         raise NodeError(
-            f"{_describe_source(path, 'requests_a_minute')} must be from 1 to {MAX_REQUESTS_PER_MINUTE}, or 0 "
-            "for no limit, "
-            f"not {config.requests_a_minute}."
+            "{path} must be from 1 to {limit}, or 0 for no limit, not {requests_a_minute}.",
+            path=_describe_source(path, "requests_a_minute"),
+            limit=MAX_REQUESTS_PER_MINUTE,
+            requests_a_minute=config.requests_a_minute,
         )
     try:
         parse_networks(config.trusted_proxies)
     except ValueError as error:
-        raise NodeError(f"{_describe_source(path, 'trusted_proxies')} is invalid: {error}.") from error
+        raise NodeError(
+            "{path} is invalid: {reason}.", path=_describe_source(path, "trusted_proxies"), reason=error
+        ) from error
     if not 0 <= config.guests_an_hour <= MAX_GUESTS_PER_HOUR:
         raise NodeError(
-            f"{_describe_source(path, 'guests_an_hour')} must be from 0 to {MAX_GUESTS_PER_HOUR}, not "
-            f"{config.guests_an_hour}."
+            "{path} must be from 0 to {limit}, not {guests_an_hour}.",
+            path=_describe_source(path, "guests_an_hour"),
+            limit=MAX_GUESTS_PER_HOUR,
+            guests_an_hour=config.guests_an_hour,
         )
     if not 1 <= config.guest_days <= MAX_GUEST_DAYS:
         raise NodeError(
-            f"{_describe_source(path, 'guest_days')} must be from 1 to {MAX_GUEST_DAYS}, not {config.guest_days}."
+            "{path} must be from 1 to {limit}, not {guest_days}.",
+            path=_describe_source(path, "guest_days"),
+            limit=MAX_GUEST_DAYS,
+            guest_days=config.guest_days,
         )
     if config.language not in LANGUAGES:
         raise NodeError(
-            f"{_describe_source(path, 'language')} must be one of {', '.join(LANGUAGES)}, not {config.language!r}."
+            "{path} must be one of {languages}, not {language!r}.",
+            path=_describe_source(path, "language"),
+            languages=", ".join(LANGUAGES),
+            language=config.language,
         )
     if config.email and not is_email_address(config.email):
         raise NodeError(
-            f"{_describe_source(path, 'email')} must be an address such as shop@example.org, not {config.email!r}."
+            "{path} must be an address such as shop@example.org, not {email!r}.",
+            path=_describe_source(path, "email"),
+            email=config.email,
         )
     if config.smtp_server and not config.email:
-        raise NodeError(f"{_describe_source(path, 'smtp_server')} requires 'email' to be set.")
+        raise NodeError("{path} requires 'email' to be set.", path=_describe_source(path, "smtp_server"))
     for name in ("max_listings", "max_disk_mb", "max_images_mb", "max_own_images_mb"):
         if getattr(config, name) < 0:
-            raise NodeError(f"{_describe_source(path, name)} must be 0 or more, not {getattr(config, name)}.")
+            raise NodeError(
+                "{path} must be 0 or more, not {config}.",
+                path=_describe_source(path, name),
+                config=getattr(config, name),
+            )
     _validate_monitoring(path, config)
     if config.sellers_url and not _SELLERS_URL_PATTERN.fullmatch(config.sellers_url):
         raise NodeError(
-            f"{_describe_source(path, 'sellers_url')} must look like https://*.shops.example, not "
-            f"{config.sellers_url!r}."
+            "{path} must look like https://*.shops.example, not {sellers_url!r}.",
+            path=_describe_source(path, "sellers_url"),
+            sellers_url=config.sellers_url,
         )
     if config.store and not config.store.startswith(("postgresql://", "postgres://")):
         raise NodeError(
-            f"{_describe_source(path, 'store')} must begin with postgresql://, or be empty to use SQLite in the "
-            "data directory."
+            "{path} must begin with postgresql://, or be empty to use SQLite in the data directory.",
+            path=_describe_source(path, "store"),
         )
     for name in ("public_url", "webhook_url", "route_server", "hosted_by"):
         url = getattr(config, name)
         if url and not url.startswith(("http://", "https://")):
-            raise NodeError(f"{_describe_source(path, name)} must begin with http:// or https://, not {url!r}.")
+            raise NodeError(
+                "{path} must begin with http:// or https://, not {url!r}.", path=_describe_source(path, name), url=url
+            )
     if config.public_url and not _is_dialable_url(config.public_url):
         raise NodeError(
-            f"{_describe_source(path, 'public_url')} must be a host with an optional port (80, 443 or above "
-            f"1023), such as https://shop.example, not {config.public_url!r}."
+            "{path} must be a host with an optional port (80, 443 or above 1023), such as "
+            "https://shop.example, not {public_url!r}.",
+            path=_describe_source(path, "public_url"),
+            public_url=config.public_url,
         )
 
 
@@ -254,22 +288,29 @@ def _read_toml(path: Path) -> dict[str, Any]:
     except FileNotFoundError:
         return {}
     except OSError as error:
-        raise NodeError(f"The settings in {path} cannot be read: {error.strerror}.") from error
+        raise NodeError("The settings in {path} cannot be read: {reason}.", path=path, reason=error.strerror) from error
     lines = data.split(b"\n")
     try:
         return tomllib.loads(data.decode("utf-8-sig").replace("\r\n", "\n"))
     except UnicodeDecodeError as error:
         line = data[: error.start].count(b"\n") + 1
         raise NodeError(
-            f"The settings in {path} cannot be read: line {line} is not valid UTF-8. Save the file as UTF-8."
+            "The settings in {path} cannot be read: line {line} is not valid UTF-8. Save the file as UTF-8.",
+            path=path,
+            line=line,
         ) from error
     except RecursionError as error:
-        raise NodeError(f"The settings in {path} cannot be read: brackets are nested too deeply.") from error
+        raise NodeError("The settings in {path} cannot be read: brackets are nested too deeply.", path=path) from error
     except ValueError as error:
         reason = str(error).replace("Cannot overwrite a value", "a setting is defined twice")
         match = re.search(r"at line ([0-9]+)", reason)
         value = lines[int(match[1]) - 1].decode().partition("=")[2].strip() if match else ""
-        raise NodeError(f"The settings in {path} cannot be read: {reason}.{_get_syntax_hint(value)}") from error
+        raise NodeError(
+            "The settings in {path} cannot be read: {reason}.{value}",
+            path=path,
+            reason=reason,
+            value=_get_syntax_hint(value),
+        ) from error
 
 
 def _get_syntax_hint(value: str) -> str:
@@ -351,24 +392,34 @@ def _check_environment(types: dict[str, type]) -> None:
             continue
         suggestions = get_close_matches(name, types, 1, _TYPO_SIMILARITY)
         if suggestions:
-            raise NodeError(f"{variable} is not a setting. Did you mean {ENV_PREFIX}{suggestions[0].upper()}?")
+            raise NodeError(
+                "{variable} is not a setting. Did you mean {env_prefix}{suggestions}?",
+                variable=variable,
+                env_prefix=ENV_PREFIX,
+                suggestions=suggestions[0].upper(),
+            )
 
 
 def _validate_replica(path: Path, config: NodeConfig) -> None:
     """Validate the replica settings. Member names are resolved later."""
     if config.replica not in set(ReplicaMode):
         raise NodeError(
-            f'{_describe_source(path, "replica")} must be "full", "scoped" or "light", not {config.replica!r}.'
+            '{path} must be "full", "scoped" or "light", not {replica!r}.',
+            path=_describe_source(path, "replica"),
+            replica=config.replica,
         )
     active = [name for name in _SCOPE_SETTINGS if getattr(config, name)]
     if active and config.replica != ReplicaMode.SCOPED:
         raise NodeError(
-            f"{_describe_source(path, active[0])} has no effect while 'replica' is \"{config.replica}\": set "
-            'replica = "scoped" or clear it.'
+            '{path} has no effect while \'replica\' is "{replica}": set replica = "scoped" or clear it.',
+            path=_describe_source(path, active[0]),
+            replica=config.replica,
         )
     if not 0 <= config.replica_max_records <= MAX_INT:
         raise NodeError(
-            f"{_describe_source(path, 'replica_max_records')} must be 0 or more, not {config.replica_max_records}."
+            "{path} must be 0 or more, not {replica_max_records}.",
+            path=_describe_source(path, "replica_max_records"),
+            replica_max_records=config.replica_max_records,
         )
     try:
         for name in config.replica_collections:
@@ -377,10 +428,12 @@ def _validate_replica(path: Path, config: NodeConfig) -> None:
             parse_region(text)
     except ProtocolError as rejection:
         raise NodeError(
-            f"{_describe_source(path, 'replica_collections')} is invalid: {rejection.detail}."
+            "{path} is invalid: {detail}.", path=_describe_source(path, "replica_collections"), detail=rejection.detail
         ) from rejection
     except ValueError as error:
-        raise NodeError(f"{_describe_source(path, 'replica_regions')} is invalid: {error}.") from error
+        raise NodeError(
+            "{path} is invalid: {reason}.", path=_describe_source(path, "replica_regions"), reason=error
+        ) from error
 
 
 def _validate_monitoring(path: Path, config: NodeConfig) -> None:
@@ -388,15 +441,19 @@ def _validate_monitoring(path: Path, config: NodeConfig) -> None:
     for name, allowed in (("log_format", LOG_FORMATS), ("log_level", LOG_LEVELS)):
         if getattr(config, name) not in allowed:
             raise NodeError(
-                f"{_describe_source(path, name)} must be one of {', '.join(allowed)}, not {getattr(config, name)!r}."
+                "{path} must be one of {allowed}, not {config!r}.",
+                path=_describe_source(path, name),
+                allowed=", ".join(allowed),
+                config=getattr(config, name),
             )
     for network in config.metrics_to:
         try:
             ip_network(network)
         except ValueError as error:
             raise NodeError(
-                f"{_describe_source(path, 'metrics_to')} must be addresses such as 192.0.2.7, "
-                f"or networks such as 10.0.0.0/8: {error}."
+                "{path} must be addresses such as 192.0.2.7, or networks such as 10.0.0.0/8: {reason}.",
+                path=_describe_source(path, "metrics_to"),
+                reason=error,
             ) from error
 
 
@@ -409,4 +466,10 @@ def _parse_env_value(name: str, expected_type: type, text: str) -> Any:
         return text.lower() in ("true", "1")
     if expected_type is int and text.isascii() and text.isdigit():
         return int(text)
-    raise NodeError(f"{ENV_PREFIX}{name.upper()} must be {_TYPE_DESCRIPTIONS[expected_type]}, not {text!r}.")
+    raise NodeError(
+        "{env_prefix}{name} must be {type_descriptions}, not {text!r}.",
+        env_prefix=ENV_PREFIX,
+        name=name.upper(),
+        type_descriptions=_TYPE_DESCRIPTIONS[expected_type],
+        text=text,
+    )

@@ -69,8 +69,10 @@ class DataDirectory:
             except KeyError:
                 owner = f"#{uid}"
             raise NodeError(
-                f"Only its owner can access {self.path}. Run the command as that account: sudo -u {owner} "
-                f"coopnode --home {self.path} ..."
+                "Only its owner can access {path}. Run the command as that account: sudo -u {owner} coopnode "
+                "--home {path} ...",
+                path=self.path,
+                owner=owner,
             )
 
     def check_exists(self) -> None:
@@ -80,13 +82,17 @@ class DataDirectory:
                 self.finish_restore()
         if not self.exists() and SERVICE_DATA_DIR.is_dir() and self.path != SERVICE_DATA_DIR:
             raise NodeError(
-                f"There is no node in {self.path}. The system service's node is in {SERVICE_DATA_DIR}: sudo -u "
-                f"{SERVICE_DATA_DIR.name} coopnode --home {SERVICE_DATA_DIR} ..."
+                "There is no node in {path}. The system service's node is in {service_data_dir}: sudo -u "
+                "{name} coopnode --home {service_data_dir} ...",
+                path=self.path,
+                service_data_dir=SERVICE_DATA_DIR,
+                name=SERVICE_DATA_DIR.name,
             )
         if not self.exists():
             raise NodeError(
-                f"There is no node in {self.path}. Create one with: coopnode init --name 'Your shop' (or select "
-                "its data directory with --home)."
+                "There is no node in {path}. Create one with: coopnode init --name 'Your shop' (or select its "
+                "data directory with --home).",
+                path=self.path,
             )
 
     def get_used_bytes(self) -> int:
@@ -109,7 +115,9 @@ class DataDirectory:
             mkdir_durably(self.path)
             self.path.chmod(0o700)
         except OSError as error:
-            raise NodeError(f"Cannot create the directory {self.path}: {error.strerror}.") from error
+            raise NodeError(
+                "Cannot create the directory {path}: {reason}.", path=self.path, reason=error.strerror
+            ) from error
 
     @property
     def is_restoring(self) -> bool:
@@ -192,14 +200,17 @@ class DirectoryLock:
         try:
             self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
-            raise NodeError(f"Cannot use the data directory {path.parent}: {error.strerror}.") from error
+            raise NodeError(
+                "Cannot use the data directory {parent}: {reason}.", parent=path.parent, reason=error.strerror
+            ) from error
         try:
             fcntl.flock(self._fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
             os.close(self._fd)
             raise NodeError(
-                f"Another process is using the data directory {path.parent}. If a node is running there, "
-                "commands connect to it automatically; otherwise wait for the other command to finish."
+                "Another process is using the data directory {parent}. If a node is running there, commands "
+                "connect to it automatically; otherwise wait for the other command to finish.",
+                parent=path.parent,
             ) from error
 
     def release(self) -> None:
@@ -227,7 +238,9 @@ def _check_owner(path: Path) -> None:
         name = pwd.getpwuid(owner).pw_name
     except KeyError:
         name = f"#{owner}"
-    raise NodeError(f"The data directory {path} belongs to '{name}'. Prefix the command with: sudo -u '{name}'")
+    raise NodeError(
+        "The data directory {path} belongs to '{name}'. Prefix the command with: sudo -u '{name}'", path=path, name=name
+    )
 
 
 def mkdir_durably(path: Path, *, mode: int = 0o777) -> None:

@@ -6,15 +6,31 @@ data from peers raises `ProtocolError` instead.
 
 from __future__ import annotations
 
+from coopnode.common.i18n import Message
+
 _MAX_INPUT_LENGTH = 60
 """Maximum length of user input quoted in a message."""
 
 
-class NodeError(Exception):
-    """An error that the user can correct. `status` is its HTTP status code."""
+class TranslatableError(Exception):
+    """An error with a message ID and values. `str()` gives the English text.
 
-    def __init__(self, message: str, *, status: int = 409, problem: str = "conflict") -> None:
-        super().__init__(message)
+    Example: `NotFoundError("There is no discount named '{name}'.", name=name)`. Never pass an f-string: the message ID
+    must be a literal so that it can be extracted for translation.
+    """
+
+    def __init__(self, message: str | Message, /, **values: object) -> None:
+        self.message = message if isinstance(message, Message) else Message(message, **values)
+        super().__init__(self.message)
+
+
+class NodeError(TranslatableError):
+    """An error that the user can correct. `status` is its HTTP status code, and `problem` its machine-readable code."""
+
+    def __init__(
+        self, message: str | Message, /, *, status: int = 409, problem: str = "conflict", **values: object
+    ) -> None:
+        super().__init__(message, **values)
         self.status = status
         self.problem = problem
 
@@ -22,15 +38,15 @@ class NodeError(Exception):
 class NotFoundError(NodeError):
     """The requested object does not exist."""
 
-    def __init__(self, message: str) -> None:
-        super().__init__(message, status=404, problem="not_found")
+    def __init__(self, message: str | Message, /, **values: object) -> None:
+        super().__init__(message, status=404, problem="not_found", **values)
 
 
 class InvalidInputError(NodeError):
     """The input is invalid."""
 
-    def __init__(self, message: str, *, problem: str = "bad_input") -> None:
-        super().__init__(message, status=400, problem=problem)
+    def __init__(self, message: str | Message, /, *, problem: str = "bad_input", **values: object) -> None:
+        super().__init__(message, status=400, problem=problem, **values)
 
 
 def truncate_input(value: object) -> str:
@@ -39,5 +55,5 @@ def truncate_input(value: object) -> str:
     return line if len(line) <= _MAX_INPUT_LENGTH else f"{line[: _MAX_INPUT_LENGTH - 1]}…"
 
 
-class ParseError(ValueError):
+class ParseError(TranslatableError, ValueError):
     """A cell cannot be parsed. The message is shown to the seller and does not include the row number."""

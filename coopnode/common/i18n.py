@@ -11,9 +11,11 @@ import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
+from string import Formatter
 from typing import Any
 
 LANGUAGES = {"en": "English", "de": "Deutsch", "fr": "Français"}
@@ -28,10 +30,8 @@ _MONTHS = {
     "de": "Jan. Feb. März Apr. Mai Juni Juli Aug. Sep. Okt. Nov. Dez.",
     "fr": "janv. févr. mars avr. mai juin juil. août sept. oct. nov. déc.",
 }
-_VALUE_PATTERN = "((?:(?!: ).)+?)"
-"""Matches a value in an error message. It cannot contain ": ", which starts the next part."""
 _NUMBER_PATTERN = re.compile(r"([0-9]+)(?:\.([0-9]+))?")
-_current_locale: ContextVar[str] = ContextVar("spoken", default=ENGLISH)
+_current_locale: ContextVar[str] = ContextVar("locale", default=ENGLISH)
 
 
 @contextmanager
@@ -61,22 +61,62 @@ def ngettext(singular: str, plural: str, number: int, /, **values: Any) -> str:
     return translated.format_map({"number": format_integer(number)} | values)
 
 
-def translate_message(text: str) -> str:
-    """Translate an already formatted English message, such as an error; return it unchanged if unknown.
+@dataclass(frozen=True, slots=True, init=False)
+class Message:
+    """A text that is translated when it is displayed, not when it is created.
 
-    Messages containing values are matched against catalog entries like `'{1}' is not a number`.
+    Use it for errors and for texts that are stored or sent to another process; msgspec can serialize it. `str()` gives
+    the English text. Example: `Message("Row {row} has no {field}.", row=3, field=Message("price"))`.
+
+    Placeholders use `str.format` syntax. `{count:,}` groups digits as the locale does, `{time:datetime}` formats
+    milliseconds since the epoch, and `{text:sentence}` adds a capital letter and a period.
     """
-    if not text or get_locale() == ENGLISH:
-        return text
-    translated = _load_translations(get_locale()).gettext(text)
-    if translated != text:
-        return translated
-    for pattern, translation in _get_message_patterns(get_locale()):
-        match = pattern.fullmatch(text)
-        if match is not None:
-            return translation.format("", *match.groups())
-    prefix, colon, rest = text.partition(": ")  # "row 3: price: ..."
-    return f"{translate_message(prefix)}{colon}{translate_message(rest)}" if colon else text
+
+    id: str
+    """The English template, which is also the key in the gettext catalogs."""
+    values: dict[str, str | int | float | Message]
+
+    def __init__(self, id: str, /, **values: object) -> None:
+        object.__setattr__(self, "id", id)
+        object.__setattr__(self, "values", {name: _to_message_value(value) for name, value in values.items()})
+
+    def __str__(self) -> str:
+        """Return the text in English."""
+        with use_locale(ENGLISH):
+            return self.translate()
+
+    def translate(self, formatter: MessageFormatter | None = None) -> str:
+        """Return the text in the current locale."""
+        template = _(self.id) if self.id else ""
+        if not self.values:  # the text may come from elsewhere and contain braces
+            template = template.replace("{", "{{").replace("}", "}}")
+        return (formatter or MessageFormatter()).vformat(template, (), self.values)
+
+
+def _to_message_value(value: object) -> str | int | float | Message:
+    if isinstance(value, Exception):
+        value = getattr(value, "message", value)
+    return value if isinstance(value, Message) or type(value) in (int, float) else str(value)  # type: ignore[return-value]
+
+
+class MessageFormatter(Formatter):
+    """Fills in a message's placeholders as plain text."""
+
+    def format_field(self, value: Any, format_spec: str) -> str:
+        """Format one value for the current locale."""
+        if isinstance(value, Message):
+            value = value.translate(self)
+        if format_spec == "datetime":
+            return format_datetime(value)
+        if format_spec == "sentence":
+            return f"{value[:1].upper()}{value[1:].rstrip('.')}."
+        return format_integer(value) if format_spec == "," else format(value, format_spec)
+
+
+def translate_message(text: Message | Exception | str) -> str:
+    """Return a message, or the message of an error, in the current locale. A string is treated as a message ID."""
+    value = _to_message_value(text)
+    return (value if isinstance(value, Message) else Message(str(value))).translate()
 
 
 def format_integer(number: int) -> str:
@@ -135,20 +175,6 @@ def negotiate_locale(accept_language: str) -> str:
 def find_supported_locale(tags: Iterable[str]) -> str | None:
     """Return the first supported language among `tags`, or None."""
     return next((tag for tag in tags if tag in LANGUAGES), None)
-
-
-@cache
-def _get_message_patterns(language: str) -> list[tuple[re.Pattern[str], str]]:
-    """Return (pattern, translation) for each message with numbered placeholders, longest first."""
-    messages: dict[object, str] = getattr(
-        _load_translations(language), "_catalog", {}
-    )  # gettext has no public way to list messages
-    templates = [text for text in messages if isinstance(text, str) and "{1}" in text]
-    parts = {text: re.split(r"\{[0-9]\}", text) for text in templates}
-    return [
-        (re.compile(_VALUE_PATTERN.join(map(re.escape, parts[text])), re.S), messages[text])
-        for text in sorted(templates, key=len, reverse=True)
-    ]
 
 
 @cache

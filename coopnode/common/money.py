@@ -81,7 +81,7 @@ def parse_price(text: str, currency: str, *, decimal: str | None = None) -> int:
     price = parse_number(_strip_currency(text, currency), decimal=separators)
     price_minor = _scale_exactly(price, places, f"'{_excerpt(text)}' has too many decimals: {currency} allows {places}")
     if price_minor > MAX_PRICE_MINOR:
-        raise ParseError(f"'{_excerpt(text)}' exceeds the maximum price")
+        raise ParseError("'{text}' exceeds the maximum price", text=_excerpt(text))
     return price_minor
 
 
@@ -93,13 +93,17 @@ def parse_amount(text: str, currency: str) -> int:
 
 def format_minor(price_minor: int, currency: str) -> str:
     """Format a price so that `parse_price` can read it: "4.20 EUR", "1000 JPY", "1.250 KWD"."""
-    if price_minor < 0:
-        return f"-{format_minor(-price_minor, currency)}"
-    places = currency_exponent(currency)
-    if places == 0:
-        return f"{price_minor} {currency}"
-    integer, fraction = divmod(price_minor, 10**places)
-    return f"{integer}.{fraction:0{places}d} {currency}"
+    return f"{format_amount(price_minor, currency)} {currency}"
+
+
+def format_amount(amount_minor: int, currency: str) -> str:
+    """Format an amount without its currency, for form fields and files: "4.20", "-1000"."""
+    return f"{to_decimal(amount_minor, currency):f}"
+
+
+def to_decimal(amount_minor: int, currency: str) -> Decimal:
+    """Convert minor units exactly to major units, keeping all of the currency's decimal places."""
+    return Decimal(f"{amount_minor}e-{currency_exponent(currency)}")
 
 
 def parse_quantity(text: str, *, decimal: str | None = None) -> int:
@@ -107,7 +111,7 @@ def parse_quantity(text: str, *, decimal: str | None = None) -> int:
     quantity = parse_number(text, decimal=decimal)
     quantity_milli = _scale_exactly(quantity, 3, f"'{_excerpt(text)}' has more than three decimals")
     if quantity_milli > MAX_QUANTITY_MILLI:
-        raise ParseError(f"'{_excerpt(text)}' exceeds the maximum quantity")
+        raise ParseError("'{text}' exceeds the maximum quantity", text=_excerpt(text))
     return quantity_milli
 
 
@@ -125,14 +129,14 @@ def parse_number(text: str, *, decimal: str | None = None) -> Decimal:
     """
     number = text.translate(_SPACES).strip()
     if number.startswith(("-", "(")) or number.endswith("-"):
-        raise ParseError(f"'{_excerpt(text)}' is negative")
+        raise ParseError("'{text}' is negative", text=_excerpt(text))
     number = number.removeprefix("+")
     if number[:1] in (".", ","):
         number = f"0{number}"
     if not _NUMBER.fullmatch(number):
-        raise ParseError(f"'{_excerpt(text)}' is not a number")
+        raise ParseError("'{text}' is not a number", text=_excerpt(text))
     if sum(map(str.isdigit, number)) > _MAX_DIGITS:
-        raise ParseError(f"'{_excerpt(text)}' has too many digits")
+        raise ParseError("'{text}' has too many digits", text=_excerpt(text))
     integer, fraction = _split_number(number, decimal)
     return Decimal(f"{integer}.{fraction or 0}")
 
@@ -161,17 +165,17 @@ def _strip_currency(text: str, currency: str) -> str:
     clean = text.translate(_SPACES).strip()
     numeric_part = _NUMERIC_PART.search(clean)
     if numeric_part is None:
-        raise ParseError(f"'{_excerpt(text)}' is not a price")
+        raise ParseError("'{text}' is not a price", text=_excerpt(text))
     before, after = clean[: numeric_part.start()].strip(), clean[numeric_part.end() :].strip()
     if "-" in before or "(" in before or (after.endswith("-") and after not in _ZERO_FRACTION_SUFFIXES):
-        raise ParseError(f"'{_excerpt(text)}' is negative")
+        raise ParseError("'{text}' is negative", text=_excerpt(text))
     if after in _ZERO_FRACTION_SUFFIXES:
         after = ""
     symbol = (before + after).strip(" .,+)")
     _check_currency_symbol(symbol, currency, text)
     separators = [char for char in before if char in ".,"]
     if len(separators) > 1:
-        raise ParseError(f"'{_excerpt(text)}' is not a price")
+        raise ParseError("'{text}' is not a price", text=_excerpt(text))
     # A point directly before the digits is a decimal point ("$.99"), unless it ends an abbreviation ("Rs.500").
     has_leading_separator = (
         clean[numeric_part.start() - 1 : numeric_part.start()] in (".", ",") and numeric_part.start() > 0
@@ -186,7 +190,7 @@ def _strip_currency(text: str, currency: str) -> str:
 def _check_currency_symbol(symbol: str, currency: str, text: str) -> None:
     if not symbol or symbol.upper() == currency or currency in _CURRENCY_SYMBOLS.get(symbol.casefold(), ()):
         return
-    raise ParseError(f"'{_excerpt(text)}' is not a price in {currency}")
+    raise ParseError("'{text}' is not a price in {currency}", text=_excerpt(text), currency=currency)
 
 
 def _split_number(number: str, decimal: str | None) -> tuple[str, str]:
@@ -198,8 +202,11 @@ def _split_number(number: str, decimal: str | None) -> tuple[str, str]:
     if _is_ambiguous(number, separator):
         if decimal is None:
             raise ParseError(
-                f"'{number}' is ambiguous: it could mean {integer}{fraction} or {integer}.{fraction}. Write "
-                f"{integer}{fraction}, or use more or fewer than three decimals"
+                "'{number}' is ambiguous: it could mean {integer}{fraction} or {integer}.{fraction}. Write "
+                "{integer}{fraction}, or use more or fewer than three decimals",
+                number=number,
+                integer=integer,
+                fraction=fraction,
             )
         if separator not in decimal:
             return integer + fraction, ""
@@ -223,7 +230,7 @@ def _remove_grouping(number: str) -> str:
         return number
     first, *groups = number.split(separator)
     if not first.isdigit() or len(first) > 3 or any(len(group) != 3 or not group.isdigit() for group in groups):
-        raise ParseError(f"'{number}' is not a number")
+        raise ParseError("'{number}' is not a number", number=number)
     return first + "".join(groups)
 
 

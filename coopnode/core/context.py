@@ -340,7 +340,7 @@ class NodeContext:
     def create_coop(self, tx: Transaction, name: str, preset: charter_presets.CharterPreset) -> PostCommit:
         """Create a co-op with this member as its only founder."""
         if self.membership is not None:
-            raise NodeError(f"This node already belongs to the co-op '{self.membership.roster.name}'.")
+            raise NodeError("This node already belongs to the co-op '{name}'.", name=self.membership.roster.name)
         identity = self.keys.identity
         body = blocks.encode_genesis_body(
             name=name,
@@ -358,7 +358,7 @@ class NodeContext:
         try:
             self.import_genesis(tx, bundle, hashlib.sha256(body).digest())
         except ProtocolError as error:
-            raise InvalidInputError(f"Cannot create the co-op: {error.detail}.") from error
+            raise InvalidInputError("Cannot create the co-op: {detail}.", detail=error.detail) from error
         return self.process_pending(tx)
 
     def import_genesis(self, tx: Transaction, bundle: bytes, coop_id: bytes) -> None:
@@ -439,7 +439,7 @@ class NodeContext:
             return PostCommit()
         result = self.ingest.ingest(tx, ItemKind.IDENTITY, new_keys.identity_log[-1])
         if result.item is None:
-            raise NodeError(f"The new key was rejected: {result.detail}.")
+            raise NodeError("The new key was rejected: {detail}.", detail=result.detail)
         tx.meta.set_int("own_epoch", identity.decode_identity_statement(new_keys.identity_log[-1]).epoch)
         post_commit = PostCommit(own_items=[result.item])
         post_commit.merge(self.process_pending(tx))
@@ -459,8 +459,8 @@ class NodeContext:
             raise NodeError("This node is not a member: the tellers have not finalized a block that admits it.")
         if self.publisher.phase is PublisherPhase.HALTED:
             raise NodeError(
-                f"Publishing has stopped: {self.publisher.halt_reason}. Stop the other node, then run `coopnode "
-                "takeover` here."
+                "Publishing has stopped: {halt_reason}. Stop the other node, then run `coopnode takeover` here.",
+                halt_reason=self.publisher.halt_reason,
             )
 
     def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:

@@ -204,7 +204,7 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
     """Read the key file. Raises WrongPassphraseError, or NodeError if it is corrupt or too new."""
     content = _read_key_file(path)
     if content.get("version") != 1:
-        raise NodeError(f"{path} was written by a newer version of coopnode. Install that version.")
+        raise NodeError("{path} was written by a newer version of coopnode. Install that version.", path=path)
     try:
         secret = _decode_base64(content["keys"])
         if content["sealed"]:
@@ -231,9 +231,9 @@ def load_keys(path: Path, passphrase: str | None) -> MemberKeys:
     except InvalidTag as error:
         raise WrongPassphraseError("Wrong passphrase. Nothing was changed; try again.") from error
     except (KeyError, ValueError, TypeError, RecursionError, ProtocolError) as error:
-        raise NodeError(f"{path} is damaged. Restore it from your backup.") from error
+        raise NodeError("{path} is damaged. Restore it from your backup.", path=path) from error
     if not matches:  # a single flipped bit in the seed would make all our signatures invalid
-        raise NodeError(f"{path} is damaged. Restore it from your backup.")
+        raise NodeError("{path} is damaged. Restore it from your backup.", path=path)
     return member_keys
 
 
@@ -251,7 +251,8 @@ def parse_claim(text: str) -> IdentityStatement:
         )
     except (ValueError, ProtocolError) as error:
         raise NodeError(
-            f"The key claim is invalid or incomplete. Copy the whole line, starting with '{CLAIM_PREFIX}'."
+            "The key claim is invalid or incomplete. Copy the whole line, starting with '{claim_prefix}'.",
+            claim_prefix=CLAIM_PREFIX,
         ) from error
 
 
@@ -277,11 +278,11 @@ def _read_key_file(path: Path) -> dict[str, Any]:
     try:
         content = json.loads(path.read_bytes())
     except OSError as error:
-        raise NodeError(f"Cannot read the key file {path}: {error.strerror}.") from error
+        raise NodeError("Cannot read the key file {path}: {reason}.", path=path, reason=error.strerror) from error
     except (ValueError, RecursionError) as error:
-        raise NodeError(f"{path} is damaged. Restore it from your backup.") from error
+        raise NodeError("{path} is damaged. Restore it from your backup.", path=path) from error
     if not isinstance(content, dict):
-        raise NodeError(f"{path} is damaged. Restore it from your backup.")
+        raise NodeError("{path} is damaged. Restore it from your backup.", path=path)
     return content
 
 

@@ -26,7 +26,7 @@ def publish_records(
             for collection, key, value in rows
         ]
     except ProtocolError as error:
-        raise InvalidInputError(f"Cannot publish: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError("Cannot publish: {detail}.", detail=error.detail, problem=error.reason.value) from error
     tx.pending_edits.add(encoded)
     check_listing_quota(tx, context)
     return context.publish(tx)
@@ -50,8 +50,10 @@ def check_listing_quota(tx: Transaction, context: NodeContext) -> None:
                 added_count += (value is not None) - (tx.catalogs.get(stream, collection, key) is not None)
     if added_count > 0 and listing_count + added_count > context.config.max_listings:
         raise InvalidInputError(
-            f"This would bring you to {listing_count + added_count} products, but your host allows "
-            f"{context.config.max_listings}. Ask your host for a higher limit, or list fewer products."
+            "This would bring you to {listing_count} products, but your host allows {limit}. Ask your host for "
+            "a higher limit, or list fewer products.",
+            listing_count=listing_count + added_count,
+            limit=context.config.max_listings,
         )
 
 

@@ -17,6 +17,7 @@ import msgspec
 
 from coopnode.common.errors import InvalidInputError, NotFoundError, ParseError
 from coopnode.common.money import parse_price
+from coopnode.common.rpc import RequestT, RpcRequest, get_operation_name, parse_request
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
@@ -31,13 +32,55 @@ _ERROR_PATH = re.compile(r" - at `\$\.?(.*)`$")
 
 @dataclass(frozen=True, slots=True)
 class RpcOperation:
+    """Binds a request type to its handler. Create it with `query` or `mutation`."""
+
+    request_type: type[RpcRequest[Any]]
+    handler: Callable[[Transaction, NodeContext, Any], Any]
+    is_read_only: bool
+
+    @property
+    def name(self) -> str:
+        """The operation's name on the control socket."""
+        return get_operation_name(self.request_type)
+
+    def run(self, tx: Transaction, context: NodeContext, request: RpcRequest[Any]) -> tuple[Any, PostCommit]:
+        """Run the handler in `tx` and return its result with the work to do after the commit.
+
+        Raises InvalidInputError if the request holds a value that the database cannot store.
+        """
+        _validate_storable(request)
+        result = self.handler(tx, context, request)
+        return (result, PostCommit()) if self.is_read_only else result
+
+    def run_legacy(self, tx: Transaction, context: NodeContext, /, **arguments: Any) -> tuple[Json, PostCommit]:
+        """Run the operation with untyped arguments."""
+        result, post_commit = self.run(tx, context, parse_request(self.request_type, arguments))
+        return msgspec.msgpack.decode(msgspec.msgpack.encode(result)), post_commit
+
+
+def query(
+    request_type: type[RequestT], handler: Callable[[Transaction, NodeContext, RequestT], object]
+) -> RpcOperation:
+    """Declare a read-only operation. The handler returns the request's result type."""
+    return RpcOperation(request_type, handler, is_read_only=True)
+
+
+def mutation(
+    request_type: type[RequestT], handler: Callable[[Transaction, NodeContext, RequestT], tuple[object, PostCommit]]
+) -> RpcOperation:
+    """Declare an operation that writes. The handler returns the request's result type and a `PostCommit`."""
+    return RpcOperation(request_type, handler, is_read_only=False)
+
+
+@dataclass(frozen=True, slots=True)
+class LegacyOperation:
     """A named operation. Its handler takes keyword arguments and returns a JSON object."""
 
     name: str
     handler: OperationHandler
     is_read_only: bool = False
 
-    def run(self, tx: Transaction, context: NodeContext, /, **arguments: Any) -> tuple[Json, PostCommit]:
+    def run_legacy(self, tx: Transaction, context: NodeContext, /, **arguments: Any) -> tuple[Json, PostCommit]:
         """Run the handler in `tx`. Raises InvalidInputError if `arguments` do not match its signature."""
         _validate_arguments(self.handler, arguments)
         return self.handler(tx, context, **arguments)
@@ -51,14 +94,14 @@ def _validate_arguments(function: OperationHandler, arguments: Mapping[str, Any]
         msgspec.convert({name: value for name, value in arguments.items() if name in schema.__struct_fields__}, schema)
         for name in arguments.keys() - set(schema.__struct_fields__):
             if extra_type is None:
-                raise InvalidInputError(f"Invalid request: unknown argument '{name[:40]}'.")
+                raise InvalidInputError("Invalid request: unknown argument '{name}'.", name=name[:40])
             msgspec.convert({name: arguments[name]}, dict[str, extra_type])  # type: ignore[valid-type]
     except msgspec.ValidationError as error:
         path_match = _ERROR_PATH.search(str(error))
         problem = str(error)[: path_match.start()] if path_match else str(error)
         problem = f"{problem[:1].lower()}{problem[1:]}".replace("`", "'")
         prefix = f"'{path_match[1]}': " if path_match else ""
-        raise InvalidInputError(f"Invalid request: {prefix}{problem}.") from None
+        raise InvalidInputError("Invalid request: {prefix}{reason}.", prefix=prefix, reason=problem) from None
 
 
 def _validate_storable(arguments: object) -> None:
@@ -66,7 +109,9 @@ def _validate_storable(arguments: object) -> None:
     stack: list[Any] = [arguments]
     while stack:
         value = stack.pop()
-        if isinstance(value, dict):
+        if isinstance(value, msgspec.Struct):
+            stack += msgspec.structs.astuple(value)
+        elif isinstance(value, dict):
             stack += value.keys()
             stack += value.values()
         elif isinstance(value, list | tuple):
@@ -111,7 +156,7 @@ def parse_money(text: str) -> tuple[int, str]:
     try:
         return parse_price(amount, currency.upper()), currency.upper()
     except ParseError as error:
-        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def parse_member_id(text: str) -> bytes:

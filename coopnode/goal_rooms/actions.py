@@ -84,7 +84,9 @@ def run_action(actor: RoomActor, name: str, form: object) -> list[ChangeDict]:
     """Return the changes for an action and its raw input. Raises InvalidInputError or NotFoundError."""
     if name not in ROOM_ACTIONS:
         raise NotFoundError(
-            f"Unknown room action '{truncate_input(name)}'. Available actions: {', '.join(ROOM_ACTIONS)}."
+            "Unknown room action '{name}'. Available actions: {room_actions}.",
+            name=truncate_input(name),
+            room_actions=", ".join(ROOM_ACTIONS),
         )
     return ROOM_ACTIONS[name](actor, parsing.normalize_input(name, ACTION_FIELDS[name], form))
 
@@ -191,7 +193,9 @@ def save_scenario(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     ).items():
         new_rows[canonical_names.get(name.casefold(), name)] = value
     if sum(map(bool, new_rows.values())) > MAX_SCENARIO_ROWS:
-        raise InvalidInputError(f"A scenario can have at most {MAX_SCENARIO_ROWS} rows. Split it into several.")
+        raise InvalidInputError(
+            "A scenario can have at most {limit} rows. Split it into several.", limit=MAX_SCENARIO_ROWS
+        )
     rows = {ROW_PREFIX + name: value for name, value in (dict.fromkeys(old_rows, "") | new_rows).items()}
     fields = {
         "name": get_required_field(form, "name", existing, "Enter a name for the scenario."),

@@ -19,7 +19,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import notifications, service
 from coopnode.goal_rooms.guest_links import TOKEN_BYTES
 from coopnode.goal_rooms.notifications import FINISHED_STATES
@@ -157,6 +157,6 @@ def _iter_events(room: GoalRoom, party: bytes, now_ms: int) -> Iterator[Event]:
 
 
 OPERATIONS = (
-    RpcOperation("room.calendar", export_room_calendar, is_read_only=True),
-    RpcOperation("room.dates", get_calendar_url),
+    LegacyOperation("room.calendar", export_room_calendar, is_read_only=True),
+    LegacyOperation("room.dates", get_calendar_url),
 )

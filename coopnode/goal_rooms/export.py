@@ -19,7 +19,7 @@ from coopnode.common.money import format_minor
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import service, views
 from coopnode.goal_rooms.parsing import get_item_label
 from coopnode.goal_rooms.service import MEMBER_SEAT
@@ -44,7 +44,9 @@ def export_room(
 ) -> tuple[Json, PostCommit]:
     """Export a room as Markdown (`text`), or with *form* json as `whole` and `history`."""
     if form not in EXPORT_FORMATS:
-        raise InvalidInputError(f"The export format must be one of: {', '.join(EXPORT_FORMATS)}.")
+        raise InvalidInputError(
+            "The export format must be one of: {export_formats}.", export_formats=", ".join(EXPORT_FORMATS)
+        )
     loaded, party = service.resolve_room(tx, context, room, seat), messages.make_party_id(context.member_id, seat)
     view = views.serialize_room(loaded.room, party, CatalogReader(tx, context), context.env.now_ms(), max_chat=None)
     history = list(serialize_history(loaded.room))
@@ -308,7 +310,7 @@ def _write_scenarios(writer: _MarkdownWriter, scenarios: Sequence[Json]) -> None
         writer.add_table(
             (_("Row"), _("Formula"), _("Low"), _("Likely"), _("High")),
             (
-                (row["name"], row["said"], row["low"], row["likely"], row["high"] or row["trouble"])
+                (row["name"], row["said"], row["low"], row["likely"], row["high"] or row["error_message"])
                 for row in scenario["rows"]
             ),
         )
@@ -470,4 +472,4 @@ def _format_field_name(name: str) -> str:
     return escape_inline(name.removeprefix(ROW_PREFIX).removesuffix("_ms").replace("_", " "))
 
 
-OPERATIONS = (RpcOperation("room.export", export_room, is_read_only=True),)
+OPERATIONS = (LegacyOperation("room.export", export_room, is_read_only=True),)

@@ -15,7 +15,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import guest_links, notifications, service
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.messaging import messages
@@ -83,7 +83,7 @@ def parse_email(text: str) -> str:
     email = text.strip()
     if email and not is_email_address(email):
         raise InvalidInputError(
-            f"'{truncate_input(email)}' is not a valid email address. Enter one such as rosa@example.org."
+            "'{email}' is not a valid email address. Enter one such as rosa@example.org.", email=truncate_input(email)
         )
     return email
 
@@ -116,7 +116,7 @@ def _resolve_guest(rows: list[Json], guest: str) -> Json:
     matches = [row for row in matches if row["name"].casefold() == query] or matches
     if not matches:
         raise NotFoundError(
-            f"No guest '{truncate_input(guest)}' was found in a matching room. See `coopnode room guests`."
+            "No guest '{guest}' was found in a matching room. See `coopnode room guests`.", guest=truncate_input(guest)
         )
     if len(matches) > 1:
         raise InvalidInputError("Several guests match. Enter more of the name and the room ID.")
@@ -124,6 +124,6 @@ def _resolve_guest(rows: list[Json], guest: str) -> Json:
 
 
 OPERATIONS = (
-    RpcOperation("room.guests", list_guests, is_read_only=True),
-    RpcOperation("room.link", reissue_guest_link),
+    LegacyOperation("room.guests", list_guests, is_read_only=True),
+    LegacyOperation("room.link", reissue_guest_link),
 )

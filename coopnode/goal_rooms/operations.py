@@ -11,7 +11,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import (
     actions,
     guest_links,
@@ -170,7 +170,8 @@ def delete_room(tx: Transaction, context: NodeContext, *, room: str) -> tuple[Js
     ]
     if guests and not tx.goal_rooms.is_removed(loaded.room_id):
         raise InvalidInputError(
-            f"Your node hosts {', '.join(guests)} in this room, who would lose access. Wait until it is closed."
+            "Your node hosts {guests} in this room, who would lose access. Wait until it is closed.",
+            guests=", ".join(guests),
         )
     testimonial_operations.archive_testimonials(tx, context, loaded)
     tx.goal_rooms.delete_room(loaded.room_id)
@@ -262,11 +263,11 @@ def build_room_response(tx: Transaction, context: NodeContext, loaded: LoadedRoo
 
 
 OPERATIONS = (
-    RpcOperation("room.list", list_rooms, is_read_only=True),
-    RpcOperation("room.show", show_room, is_read_only=True),
-    RpcOperation("room.seen", mark_room_seen),
-    RpcOperation("room.open", open_room),
-    RpcOperation("room.do", perform_room_action),
-    RpcOperation("room.invite", invite_participant),
-    RpcOperation("room.forget", delete_room),
+    LegacyOperation("room.list", list_rooms, is_read_only=True),
+    LegacyOperation("room.show", show_room, is_read_only=True),
+    LegacyOperation("room.seen", mark_room_seen),
+    LegacyOperation("room.open", open_room),
+    LegacyOperation("room.do", perform_room_action),
+    LegacyOperation("room.invite", invite_participant),
+    LegacyOperation("room.forget", delete_room),
 )

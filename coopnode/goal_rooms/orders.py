@@ -16,7 +16,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import notifications, parsing, service, views
 from coopnode.goal_rooms.actions import RoomActor, room_action
 from coopnode.goal_rooms.parsing import ActionInput, get_text, require_text
@@ -259,6 +259,6 @@ def _get_value_by_author(item: RoomItem, name: str, author: bytes) -> Any:
 
 
 OPERATIONS = (
-    RpcOperation("room.order", attach_order_to_room),
-    RpcOperation("room.needs", get_room_shopping_list, is_read_only=True),
+    LegacyOperation("room.order", attach_order_to_room),
+    LegacyOperation("room.needs", get_room_shopping_list, is_read_only=True),
 )

@@ -39,12 +39,19 @@ def normalize_input(action: str, names: Sequence[str], form: object) -> ActionIn
     Raises InvalidInputError for unknown fields, so that typos are not silently ignored.
     """
     if not isinstance(form, Mapping):
-        raise InvalidInputError(f"The input for '{action}' must be an object with these fields: {', '.join(names)}.")
+        raise InvalidInputError(
+            "The input for '{action}' must be an object with these fields: {names}.",
+            action=action,
+            names=", ".join(names),
+        )
     fields: dict[str, Any] = {}
     for name, value in form.items():
         if name not in names:
             raise InvalidInputError(
-                f"'{action}' has no field '{truncate_input(name)}'. Valid fields: {', '.join(names)}."
+                "'{action}' has no field '{name}'. Valid fields: {names}.",
+                action=action,
+                name=truncate_input(name),
+                names=", ".join(names),
             )
         is_list = isinstance(value, list | tuple) and name in LIST_FIELDS | MULTILINE_FIELDS
         values = (
@@ -70,7 +77,9 @@ def _normalize_metric(value: object) -> Any:
     if not isinstance(value, Mapping):
         return _normalize_scalar("measures", value)
     if not value.keys() <= set(_METRIC_FIELDS):
-        raise InvalidInputError(f"A metric can only have these fields: {', '.join(_METRIC_FIELDS)}.")
+        raise InvalidInputError(
+            "A metric can only have these fields: {metric_fields}.", metric_fields=", ".join(_METRIC_FIELDS)
+        )
     return {name: _normalize_scalar(name, part) for name, part in value.items()}
 
 
@@ -87,9 +96,9 @@ def _normalize_scalar(name: str, value: object) -> str:
     except ValueError:  # A lone surrogate or an integer too long to format.
         string = None
     if string is None and name in LIST_FIELDS | MULTILINE_FIELDS:
-        raise InvalidInputError(f"'{name}' must be a string or a list of strings.")
+        raise InvalidInputError("'{name}' must be a string or a list of strings.", name=name)
     if string is None:
-        raise InvalidInputError(f"'{name}' must be a string.")
+        raise InvalidInputError("'{name}' must be a string.", name=name)
     return string
 
 
@@ -115,7 +124,7 @@ def get_bool(form: ActionInput, name: str) -> bool:
     """Parse a checkbox or yes/no field. Raises InvalidInputError for other values."""
     value = get_text(form, name).casefold()
     if value and value not in _BOOLEANS:
-        raise InvalidInputError(f"'{name}' must be yes or no, not '{truncate_input(value)}'.")
+        raise InvalidInputError("'{name}' must be yes or no, not '{value}'.", name=name, value=truncate_input(value))
     return bool(value) and _BOOLEANS[value]
 
 
@@ -148,10 +157,10 @@ def normalize_decimal(raw: str, unit: str = "") -> str:
     try:
         value = parse_number(digits.removeprefix("-")) * (-1 if digits.startswith("-") else 1)
     except ParseError as error:
-        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
     formatted = format(value.normalize(), "f")
     if sum(map(str.isdigit, formatted)) > MAX_DIGITS:
-        raise InvalidInputError(f"'{truncate_input(raw)}' has too many digits.")
+        raise InvalidInputError("'{raw}' has too many digits.", raw=truncate_input(raw))
     return "0" if formatted == "-0" else formatted
 
 
@@ -160,7 +169,11 @@ def parse_hours(hours: str, max_hours: int, min_minutes: int = 1) -> int:
     total_minutes = round(60 * float(normalize_decimal(hours, "h")))
     if not min_minutes <= total_minutes <= max_hours * 60:
         at_least = ", at least 1 minute " if min_minutes else ""
-        raise InvalidInputError(f"Enter the number of hours, such as 1.5 (at most {max_hours} hours{at_least}).")
+        raise InvalidInputError(
+            "Enter the number of hours, such as 1.5 (at most {limit} hours{at_least}).",
+            limit=max_hours,
+            at_least=at_least,
+        )
     return total_minutes
 
 
@@ -183,9 +196,13 @@ def resolve_participant(room: GoalRoom, query: str) -> bytes:
         return matches[0]
     if not matches:
         raise NotFoundError(
-            f"No participant is named '{truncate_input(query)}'. Participants: {', '.join(names_by_party.values())}."
+            "No participant is named '{query}'. Participants: {names_by_party}.",
+            query=truncate_input(query),
+            names_by_party=", ".join(names_by_party.values()),
         )
-    raise InvalidInputError(f"Several participants match '{truncate_input(query)}'. Enter more of the name.")
+    raise InvalidInputError(
+        "Several participants match '{query}'. Enter more of the name.", query=truncate_input(query)
+    )
 
 
 def resolve_assignee(room: GoalRoom, form: ActionInput) -> bytes | None:
@@ -209,9 +226,14 @@ def resolve_item(room: GoalRoom, query: str, kind: str = "") -> RoomItem:
     if len(exact) == 1:
         return exact[0]
     if not matches:
-        raise NotFoundError(f"There is {f'no {kind}' if kind else 'nothing'} '{truncate_input(query)}' in this room.")
+        raise NotFoundError(
+            "There is {value} '{query}' in this room.",
+            value=f"no {kind}" if kind else "nothing",
+            query=truncate_input(query),
+        )
     raise InvalidInputError(
-        f"Several items begin with '{truncate_input(query)}'. Enter more text, or the key shown next to the item."
+        "Several items begin with '{query}'. Enter more text, or the key shown next to the item.",
+        query=truncate_input(query),
     )
 
 
@@ -283,10 +305,11 @@ def parse_scenario_table(table: str, *, allow_empty: bool = False) -> dict[str, 
         name, separator, value = raw_line.partition("=")
         if not separator or not name.strip() or not (value.strip() or allow_empty):
             raise InvalidInputError(
-                f"'{truncate_input(raw_line)}' is not a valid row. Enter a name, =, and a number or formula."
+                "'{raw_line}' is not a valid row. Enter a name, =, and a number or formula.",
+                raw_line=truncate_input(raw_line),
             )
         if " ".join(name.split()).casefold() in map(str.casefold, parsed):  # Formula references would be ambiguous.
-            raise InvalidInputError(f"'{truncate_input(name)}' appears twice in the table.")
+            raise InvalidInputError("'{name}' appears twice in the table.", name=truncate_input(name))
         parsed[" ".join(name.split())] = " ".join(value.split())
     return parsed
 

@@ -64,7 +64,7 @@ def decide_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
     if decision == "renew":
         until_ms = get_date_ms(form, "until")
         if until_ms is None or until_ms <= ends_ms:
-            raise InvalidInputError(f"Enter a new expiry date after {format_date(ends_ms)}.")
+            raise InvalidInputError("Enter a new expiry date after {ends}.", ends=format_date(ends_ms))
         fields["ends_ms"] = until_ms
     changes = build_put_change(actor, RENEWAL, item, fields)
     if decision == "next" and actor.room.outcome is not None:
@@ -74,5 +74,9 @@ def decide_renewal(actor: RoomActor, form: ActionInput) -> list[ChangeDict]:
 
 def _parse_notice_days(raw: str) -> int:
     if not (raw.isascii() and raw.isdigit() and len(raw) < 4 and int(raw) <= MAX_NOTICE_DAYS):
-        raise InvalidInputError(f"Enter a whole number of days up to {MAX_NOTICE_DAYS}, such as {DEFAULT_NOTICE_DAYS}.")
+        raise InvalidInputError(
+            "Enter a whole number of days up to {limit}, such as {default_notice_days}.",
+            limit=MAX_NOTICE_DAYS,
+            default_notice_days=DEFAULT_NOTICE_DAYS,
+        )
     return int(raw)

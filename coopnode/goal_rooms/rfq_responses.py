@@ -17,7 +17,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import operations, service
 from coopnode.goal_rooms.parsing import ActionInput, get_list
 from coopnode.p2p.messaging.handlers import MessageHandler
@@ -78,7 +78,7 @@ def respond_to_rfq(
     rfq, skus = _resolve_rfq(tx, context, requester_id, wish), get_list({"goods": goods}, "goods")
     for sku in skus:
         if own_records.get_own_record(tx, context, LISTING, records.make_listing_key(sku)) is None:
-            raise NotFoundError(f"You have no product with SKU '{sku}'.")
+            raise NotFoundError("You have no product with SKU '{sku}'.", sku=sku)
     thread_id = rfq_response.derive_response_thread_id(requester_id, context.member_id, rfq.key)
     previous = tx.rfq_responses.get(thread_id)
     if previous is not None and _has_open_room(tx, previous):
@@ -94,7 +94,7 @@ def respond_to_rfq(
         )
     except ProtocolError as error:
         raise InvalidInputError(
-            f"The response could not be sent: {error.detail}.", problem=error.reason.value
+            "The response could not be sent: {detail}.", detail=error.detail, problem=error.reason.value
         ) from error
     return {
         "answer": thread_id.hex(),
@@ -112,16 +112,20 @@ def _resolve_rfq(tx: Transaction, context: NodeContext, requester_id: bytes, tex
     matches = exact or [rfq for rfq in rfqs if query and rfq.title.casefold().startswith(query)]
     if not matches:
         raise NotFoundError(
-            f"{catalog.get_member_name(requester_id)} has no open request '{text}'. See `coopnode rfq list`."
+            "{requester_id} has no open request '{text}'. See `coopnode rfq list`.",
+            requester_id=catalog.get_member_name(requester_id),
+            text=text,
         )
     if len(matches) > 1:
         raise InvalidInputError(
-            f"{catalog.get_member_name(requester_id)} has several requests that begin with '{text}'. Enter more "
-            "of the title."
+            "{requester_id} has several requests that begin with '{text}'. Enter more of the title.",
+            requester_id=catalog.get_member_name(requester_id),
+            text=text,
         )
     if matches[0].kind == shopping_rfqs.HELP_OFFER:
         raise InvalidInputError(
-            f"{catalog.get_member_name(requester_id)} is offering this help. Request it with `coopnode rfq ask`."
+            "{requester_id} is offering this help. Request it with `coopnode rfq ask`.",
+            requester_id=catalog.get_member_name(requester_id),
         )
     return matches[0]
 
@@ -141,7 +145,7 @@ def list_rfq_responses(tx: Transaction, context: NodeContext) -> tuple[Json, Pos
         "given": [
             _serialize_response(tx, context, catalog, response, response.requester)
             | {
-                "trouble": next(
+                "error_message": next(
                     (
                         pending.last_error
                         for pending in tx.messages.list_unacknowledged(response.thread_id)
@@ -245,9 +249,11 @@ def _resolve_response(tx: Transaction, context: NodeContext, text: str) -> RfqRe
         author = resolve_member(tx, context, text)
         matches = [response for response in responses if response.responder == author]
     if not matches:
-        raise NotFoundError(f"There is no response from '{text}'. See `coopnode rfq responses`.")
+        raise NotFoundError("There is no response from '{text}'. See `coopnode rfq responses`.", text=text)
     if len(matches) > 1:
-        raise InvalidInputError(f"'{text}' matches several responses. Use an ID from `coopnode rfq responses`.")
+        raise InvalidInputError(
+            "'{text}' matches several responses. Use an ID from `coopnode rfq responses`.", text=text
+        )
     return matches[0]
 
 
@@ -426,8 +432,8 @@ HANDLERS = {
 
 
 OPERATIONS = (
-    RpcOperation("rfq.answer", respond_to_rfq),
-    RpcOperation("rfq.answers", list_rfq_responses, is_read_only=True),
-    RpcOperation("rfq.meet", open_room_from_responses),
-    RpcOperation("rfq.ask", send_private_rfq),
+    LegacyOperation("rfq.answer", respond_to_rfq),
+    LegacyOperation("rfq.answers", list_rfq_responses, is_read_only=True),
+    LegacyOperation("rfq.meet", open_room_from_responses),
+    LegacyOperation("rfq.ask", send_private_rfq),
 )

@@ -61,7 +61,13 @@ def evaluate_table(rows: Mapping[str, str], *, is_over_limit: bool = False) -> l
                 values, error_message = dict.fromkeys(COLUMNS), str(error)
                 break
         results.append(
-            {"name": name, "said": source, "is_formula": name in table.formulas, "trouble": error_message, **values}
+            {
+                "name": name,
+                "said": source,
+                "is_formula": name in table.formulas,
+                "error_message": error_message,
+                **values,
+            }
         )
     return results
 

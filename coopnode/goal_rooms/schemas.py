@@ -133,7 +133,7 @@ class ScenarioRowSchema(ApiResponse, frozen=True, kw_only=True):
     name: str
     said: Annotated[str, describe_field("The input as entered.")]
     is_formula: bool
-    trouble: Annotated[str, describe_field("Why the row could not be evaluated.")]
+    error_message: Annotated[str, describe_field("Why the row could not be evaluated.")]
     low: DecimalText | None
     likely: DecimalText | None
     high: DecimalText | None

@@ -229,10 +229,10 @@ def resolve_room(tx: Transaction, context: NodeContext, text: str, seat: int = M
         matches = [summary for summary in matches if " ".join(summary.title.split()).casefold() == query] or matches
     if len(matches) > 1:
         raise InvalidInputError(
-            f"Several rooms begin with '{text}'. Enter more of the title, or an ID from `coopnode room list`."
+            "Several rooms begin with '{text}'. Enter more of the title, or an ID from `coopnode room list`.", text=text
         )
     if not matches:
-        raise NotFoundError(f"Room '{text}' not found. See `coopnode room list`.")
+        raise NotFoundError("Room '{text}' not found. See `coopnode room list`.", text=text)
     return require_room(tx, context, matches[0].room_id, seat)
 
 
@@ -294,7 +294,9 @@ def _write_entry(
             seed=context.keys.signing_seed,
         )
     except ProtocolError as error:
-        raise InvalidInputError(f"This could not be saved: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            "This could not be saved: {detail}.", detail=error.detail, problem=error.reason.value
+        ) from error
     cached = _room_cache.get(room_entry.room_id)
     tx.goal_rooms.add_entry(
         room_entry.room_id,
@@ -307,7 +309,9 @@ def _write_entry(
         if record.entry.entry_id == room_entry.entry_id and record.reason is not None:
             if cached is not None:
                 _cache_room(room_entry.room_id, cached)  # Drop the rejected entry from the cache.
-            raise InvalidInputError(f"This action is not possible: {record.detail}.", problem=record.reason.value)
+            raise InvalidInputError(
+                "This action is not possible: {detail}.", detail=record.detail, problem=record.reason.value
+            )
     tx.goal_rooms.add_room(room_entry.room_id, room_entry.at_ms)
     run_new_entries_hooks(mailbox, room_entry.room_id, [room_entry.entry_id])
     return updated

@@ -16,7 +16,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.goal_rooms import parsing, service, testimonials
 from coopnode.goal_rooms.service import MEMBER_SEAT, LoadedRoom
 from coopnode.p2p.messaging.mailbox import MessageBox, require_can_send
@@ -63,8 +63,8 @@ def write_testimonial(
     goal, participant = _ClosedGoal(loaded), _resolve_subject(loaded, who)
     if get_party_member_id(participant.party) == context.member_id:
         raise InvalidInputError(
-            f"You cannot write a testimonial for {participant.name}, because they run the site that hosts you "
-            "in this room."
+            "You cannot write a testimonial for {name}, because they run the site that hosts you in this room.",
+            name=participant.name,
         )
     fields = {
         "buyer": own_party,
@@ -85,7 +85,7 @@ def write_testimonial(
         )
     except ProtocolError as error:
         raise InvalidInputError(
-            f"The testimonial could not be saved: {error.detail}.", problem=error.reason.value
+            "The testimonial could not be saved: {detail}.", detail=error.detail, problem=error.reason.value
         ) from error
     change = {"do": ChangeKind.TESTIMONIAL, "who": participant.party, "reference": signed.signed.to_bytes()}
     service.append_entry(mailbox, loaded, change, seat=seat)
@@ -148,13 +148,16 @@ def _resolve_subject(loaded: LoadedRoom, text: str) -> RoomParticipant:
     ] or [participant for participant in others if query and participant.name.casefold().startswith(query)]
     if not matches:
         raise NotFoundError(
-            f"No participant is named '{text}'. Participants: "
-            f"{', '.join(participant.name for participant in others) or 'nobody'}."
+            "No participant is named '{text}'. Participants: {others}.",
+            text=text,
+            others=", ".join(participant.name for participant in others) or "nobody",
         )
     if len(matches) > 1:
-        raise InvalidInputError(f"Several participants match '{text}'. Enter more of the name.")
+        raise InvalidInputError("Several participants match '{text}'. Enter more of the name.", text=text)
     if matches[0].party[-1] != MEMBER_SEAT:
-        raise InvalidInputError(f"{matches[0].name} is a guest and has no profile on which to publish a testimonial.")
+        raise InvalidInputError(
+            "{name} is a guest and has no profile on which to publish a testimonial.", name=matches[0].name
+        )
     return matches[0]
 
 
@@ -252,16 +255,16 @@ def publish_testimonial(
         else _filter_by_key(received, key)
     )
     if not matches:
-        raise NotFoundError(f"Testimonial not found. See `{_LIST_COMMAND}`.")
+        raise NotFoundError("Testimonial not found. See `{list_command}`.", list_command=_LIST_COMMAND)
     if len(matches) > 1:
-        raise InvalidInputError(f"Several testimonials begin with '{key}'. Enter more of the key.")
+        raise InvalidInputError("Several testimonials begin with '{key}'. Enter more of the key.", key=key)
     signed = matches[0].testimonial
     try:
         testimonials.check_testimonial(context, signed, context.member_id)
     except ProtocolError as error:
-        raise InvalidInputError(f"This testimonial is invalid: {error.detail}.", problem=error.reason.value) from (
-            error
-        )
+        raise InvalidInputError(
+            "This testimonial is invalid: {detail}.", detail=error.detail, problem=error.reason.value
+        ) from (error)
     published = own_records.get_own_records(tx, context, TESTIMONIAL)
     rows: list[tuple[str, bytes, Json | None]] = [(TESTIMONIAL, signed.key, {"said": signed.signed.to_bytes()})]
     for other in received:
@@ -274,11 +277,11 @@ def publish_testimonial(
             rows.append((TESTIMONIAL, other.testimonial.key, None))
     if signed.key not in published and len(published) - len(rows) + 1 >= testimonials.MAX_TESTIMONIALS:
         raise InvalidInputError(
-            f"You can publish at most {testimonials.MAX_TESTIMONIALS} testimonials. Hide one first."
+            "You can publish at most {limit} testimonials. Hide one first.", limit=testimonials.MAX_TESTIMONIALS
         )
     post_commit = own_records.publish_records(tx, context, rows)
     view = testimonials.serialize_testimonial(context, CatalogReader(tx, context), signed)
-    return {"reference": view, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"reference": view, **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def hide_testimonial(tx: Transaction, context: NodeContext, *, key: str) -> tuple[Json, PostCommit]:
@@ -290,9 +293,13 @@ def hide_testimonial(tx: Transaction, context: NodeContext, *, key: str) -> tupl
         if query and record_key.startswith(query)
     ]
     if len(matches) != 1:
-        raise NotFoundError(f"'{key}' does not match exactly one published testimonial. See `{_LIST_COMMAND}`.")
+        raise NotFoundError(
+            "'{key}' does not match exactly one published testimonial. See `{list_command}`.",
+            key=key,
+            list_command=_LIST_COMMAND,
+        )
     post_commit = own_records.publish_records(tx, context, [(TESTIMONIAL, matches[0], None)])
-    return {"key": matches[0].decode(), **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"key": matches[0].decode(), **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def serialize_received_testimonials(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> Json:
@@ -358,8 +365,8 @@ def _add_received(
 
 
 OPERATIONS = (
-    RpcOperation("room.vouch", write_testimonial),
-    RpcOperation("testimonial.list", list_testimonials, is_read_only=True),
-    RpcOperation("testimonial.publish", publish_testimonial),
-    RpcOperation("testimonial.hide", hide_testimonial),
+    LegacyOperation("room.vouch", write_testimonial),
+    LegacyOperation("testimonial.list", list_testimonials, is_read_only=True),
+    LegacyOperation("testimonial.publish", publish_testimonial),
+    LegacyOperation("testimonial.hide", hide_testimonial),
 )

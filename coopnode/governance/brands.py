@@ -18,7 +18,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, parse_date_ms
+from coopnode.core.rpc import LegacyOperation, parse_date_ms
 from coopnode.governance import office_records, offices
 from coopnode.governance.guide_markup import get_image_name
 from coopnode.protocol.catalog import office_records as catalog_office_records
@@ -139,7 +139,7 @@ def set_brand(
     updates = {"name": " ".join(name.split()), "text": text, "guide": guide, "mark": mark}
     fields |= {field: value.strip() for field, value in updates.items() if value is not None}
     fields = {field: value for field, value in fields.items() if value != ""}
-    return {"key": key, **publication_status.get_publication_status(tx, context)}, _publish_record(
+    return {"key": key, **publication_status.legacy_publication_status(tx, context)}, _publish_record(
         tx, context, BRAND, key, fields
     )
 
@@ -148,7 +148,7 @@ def remove_brand(tx: Transaction, context: NodeContext, *, brand: str) -> tuple[
     """Remove a brand. Its logo disappears from all listings."""
     _require_steward(tx, context)
     coop_brand = _get_brand(tx, context, brand)
-    return publication_status.get_publication_status(tx, context), _publish_record(
+    return publication_status.legacy_publication_status(tx, context), _publish_record(
         tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "gone": True}
     )
 
@@ -176,7 +176,7 @@ def grant_brand_license(
     fields = {field: value for field, value in fields.items() if value not in ("", [])}
     if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The end date is in the past. Choose a later date.")
-    return publication_status.get_publication_status(tx, context), _publish_record(
+    return publication_status.legacy_publication_status(tx, context), _publish_record(
         tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", fields
     )
 
@@ -187,7 +187,7 @@ def revoke_brand_license(tx: Transaction, context: NodeContext, *, brand: str, m
     coop_brand, member_id = _get_brand(tx, context, brand), _resolve_member(tx, context, member)
     if member_id.hex() not in coop_brand.licenses:
         raise NotFoundError("This member has no license for this brand.")
-    return publication_status.get_publication_status(tx, context), _publish_record(
+    return publication_status.legacy_publication_status(tx, context), _publish_record(
         tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", {"gone": True}
     )
 
@@ -238,9 +238,9 @@ def _serialize_identity(coop_brand: CoopBrand) -> Json:
 
 
 OPERATIONS = (
-    RpcOperation("brand.list", list_brands, is_read_only=True),
-    RpcOperation("brand.set", set_brand),
-    RpcOperation("brand.remove", remove_brand),
-    RpcOperation("brand.allow", grant_brand_license),
-    RpcOperation("brand.forbid", revoke_brand_license),
+    LegacyOperation("brand.list", list_brands, is_read_only=True),
+    LegacyOperation("brand.set", set_brand),
+    LegacyOperation("brand.remove", remove_brand),
+    LegacyOperation("brand.allow", grant_brand_license),
+    LegacyOperation("brand.forbid", revoke_brand_license),
 )

@@ -18,7 +18,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.governance import guide_markup, office_records, offices
 from coopnode.protocol.catalog.office_records import EDITOR, GUIDE, HANDBOOK, OfficeRecord
 from coopnode.storage import Transaction
@@ -166,7 +166,7 @@ def write_guide(
     return {
         "name": slug,
         "language": language_code,
-        **publication_status.get_publication_status(tx, context),
+        **publication_status.legacy_publication_status(tx, context),
     }, post_commit
 
 
@@ -185,7 +185,7 @@ def remove_guide(tx: Transaction, context: NodeContext, *, name: str, language: 
     if not rows:
         raise NotFoundError("This guide does not exist.")
     post_commit = office_records.publish_office_records(tx, context, rows, latest_ms)
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 # Helpers
@@ -214,8 +214,8 @@ def _serialize_version(version: OfficeRecord, number: int, catalog: CatalogReade
 
 
 OPERATIONS = (
-    RpcOperation("guide.list", list_guides, is_read_only=True),
-    RpcOperation("guide.show", show_guide, is_read_only=True),
-    RpcOperation("guide.write", write_guide),
-    RpcOperation("guide.remove", remove_guide),
+    LegacyOperation("guide.list", list_guides, is_read_only=True),
+    LegacyOperation("guide.show", show_guide, is_read_only=True),
+    LegacyOperation("guide.write", write_guide),
+    LegacyOperation("guide.remove", remove_guide),
 )

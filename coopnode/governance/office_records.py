@@ -42,7 +42,9 @@ def publish_office_records(
         for collection, _, value in entries:
             office_records.check_office_record(collection, value)
     except ProtocolError as error:
-        raise InvalidInputError(f"This cannot be published: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            "This cannot be published: {detail}.", detail=error.detail, problem=error.reason.value
+        ) from error
     return own_records.publish_records(
         tx,
         context,

@@ -8,7 +8,7 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.governance import ballot_status, calendar, labels, minutes, parsing, proposal_builder, service
 from coopnode.governance.service import ProposalDraft
 from coopnode.governance.views import GovernanceView
@@ -163,19 +163,23 @@ def find_proposal(tx: Transaction, context: NodeContext, text: str) -> SignedSta
         if prefix and proposal.statement_id.hex().startswith(prefix)
     ]
     if not matches:
-        raise NotFoundError(f"No proposal ID starts with '{text}'. Run `coopnode vote list` to see all proposals.")
+        raise NotFoundError(
+            "No proposal ID starts with '{text}'. Run `coopnode vote list` to see all proposals.", text=text
+        )
     if len(matches) > 1:
-        raise InvalidInputError(f"'{text}' matches {len(matches)} proposals. Enter more of the ID.")
+        raise InvalidInputError(
+            "'{text}' matches {count} proposals. Enter more of the ID.", text=text, count=len(matches)
+        )
     return matches[0]
 
 
 OPERATIONS = (
-    RpcOperation("vote.propose", create_proposal),
-    RpcOperation("vote.second", second_proposal),
-    RpcOperation("vote.cast", cast_ballot),
-    RpcOperation("vote.comment", comment_on_proposal),
-    RpcOperation("vote.conclude", conclude_proposal),
-    RpcOperation("vote.show", show_proposal, is_read_only=True),
-    RpcOperation("vote.list", list_proposals, is_read_only=True),
-    RpcOperation("vote.calendar", export_vote_calendar, is_read_only=True),
+    LegacyOperation("vote.propose", create_proposal),
+    LegacyOperation("vote.second", second_proposal),
+    LegacyOperation("vote.cast", cast_ballot),
+    LegacyOperation("vote.comment", comment_on_proposal),
+    LegacyOperation("vote.conclude", conclude_proposal),
+    LegacyOperation("vote.show", show_proposal, is_read_only=True),
+    LegacyOperation("vote.list", list_proposals, is_read_only=True),
+    LegacyOperation("vote.calendar", export_vote_calendar, is_read_only=True),
 )

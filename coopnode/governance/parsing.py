@@ -34,7 +34,9 @@ def parse_duration(text: str) -> int:
     match = re.fullmatch(r"([0-9]{1,9})(s|m|h|d|w|y)(?:ec|in|ours?|ays?|eeks?|ears?)?", cleaned)
     duration_ms = 0 if cleaned == "0" else -1 if match is None else int(match[1]) * _UNITS_MS[match[2]]
     if not 0 <= duration_ms <= MAX_DURATION_MS:
-        raise InvalidInputError(f"'{text}' is not a valid duration: use 20s, 10m, 12h, 7d, 2w or 1y, up to 10 years.")
+        raise InvalidInputError(
+            "'{text}' is not a valid duration: use 20s, 10m, 12h, 7d, 2w or 1y, up to 10 years.", text=text
+        )
     return duration_ms
 
 
@@ -44,7 +46,7 @@ def parse_percentage(text: str) -> int:
     share_bp = -1 if match is None else int(match[1]) * 100 + int((match[2] or "").ljust(2, "0"))
     if not 0 <= share_bp <= 10_000:
         raise InvalidInputError(
-            f"'{text}' is not a valid percentage: use 0 to 100 with at most two decimals, such as 66.67."
+            "'{text}' is not a valid percentage: use 0 to 100 with at most two decimals, such as 66.67.", text=text
         )
     return share_bp
 
@@ -59,7 +61,9 @@ def parse_policy_value(name: str, text: str) -> int | str:
         if stripped.endswith("%"):
             return parse_percentage(stripped)
         problem = "is ambiguous" if re.fullmatch(r"[0-9.,]+", stripped) else "is not a percentage"
-        raise InvalidInputError(f"'{text}' {problem}: use a percentage such as 1.5% or basis points such as 150bp.")
+        raise InvalidInputError(
+            "'{text}' {reason}: use a percentage such as 1.5% or basis points such as 150bp.", text=text, reason=problem
+        )
     if name.endswith("_ms"):
         return parse_duration(stripped)
     return int(stripped) if re.fullmatch(r"-?[0-9]{1,15}", stripped) else text
@@ -76,12 +80,12 @@ def parse_choice(text: str, method: str, options: Sequence[str], name: str = "")
         return ABSTAIN
     if method == "yes_no":
         if answer is None:
-            raise InvalidInputError(f"'{text}' is not a valid answer: use yes, no or abstain.")
+            raise InvalidInputError("'{text}' is not a valid answer: use yes, no or abstain.", text=text)
         return answer
     if method == "number":
         number = parse_policy_value(name, stripped)
         if not isinstance(number, int):
-            raise InvalidInputError(f"'{text}' is not a number: enter a number or abstain.")
+            raise InvalidInputError("'{text}' is not a number: enter a number or abstain.", text=text)
         return number
     if method in ("score", "star"):
         return _parse_scores(stripped, options)
@@ -90,7 +94,7 @@ def parse_choice(text: str, method: str, options: Sequence[str], name: str = "")
         parts = stripped.split()
     chosen = [parse_option(part, options) for part in parts if part]
     if len(set(chosen)) < len(chosen) or not chosen:
-        raise InvalidInputError(f"List each option once, {_format_example(method, options)}.")
+        raise InvalidInputError("List each option once, {method}.", method=_format_example(method, options))
     return chosen if method == "ranked" else sorted(chosen)
 
 
@@ -107,7 +111,12 @@ def parse_option(text: str, options: Sequence[str]) -> int:
         return prefix_matches[0]
     listing = ", ".join(f"{number} {label}" for number, label in enumerate(options, 1))
     problem = "matches several options" if prefix_matches or exact else "is not one of the options"
-    raise InvalidInputError(f"'{text.strip()}' {problem}: {listing}. Enter the name or the number.")
+    raise InvalidInputError(
+        "'{text}' {reason}: {listing}. Enter the name or the number.",
+        text=text.strip(),
+        reason=problem,
+        listing=listing,
+    )
 
 
 def _parse_scores(text: str, options: Sequence[str]) -> list[int]:
@@ -118,15 +127,17 @@ def _parse_scores(text: str, options: Sequence[str]) -> list[int]:
         match = re.match(r"(.+?)\s*[=:]\s*([0-9]+)(?:\s*[,;]\s*|\s+|$)", rest)
         if match is None or int(match[2]) > MAX_SCORE:
             raise InvalidInputError(
-                f"'{rest}' is not a valid score: give each option 0 to 5 points, {_format_example('score', options)}."
+                "'{rest}' is not a valid score: give each option 0 to 5 points, {score}.",
+                rest=rest,
+                score=_format_example("score", options),
             )
         index = parse_option(match[1], options)
         if index in scores:
-            raise InvalidInputError(f"'{options[index]}' is scored twice: list each option once.")
+            raise InvalidInputError("'{options}' is scored twice: list each option once.", options=options[index])
         scores[index] = int(match[2])
         rest = rest[match.end() :]
     if not scores:
-        raise InvalidInputError(f"Give points from 0 to 5, {_format_example('score', options)}.")
+        raise InvalidInputError("Give points from 0 to 5, {score}.", score=_format_example("score", options))
     return [scores.get(index, 0) for index in range(len(options))]
 
 

@@ -168,7 +168,9 @@ def _find_sole_office(context: NodeContext, member_id: bytes) -> str:
     offices += [effects.TELLERS_OFFICE] if member_id in roster.elected else []
     if len(offices) != 1:
         problem = f"holds {len(offices)} offices: specify which one" if offices else "holds no office"
-        raise InvalidInputError(f"This member {problem}. Run `coopnode coop tellers` to see the officeholders.")
+        raise InvalidInputError(
+            "This member {reason}. Run `coopnode coop tellers` to see the officeholders.", reason=problem
+        )
     return offices[0]
 
 
@@ -200,8 +202,11 @@ def _check_parameter_range(context: NodeContext, name: str, value: int | str) ->
     if not low <= value <= high:
         requested, minimum, maximum = (labels.format_policy_value(name, number) for number in (value, low, high))
         raise InvalidInputError(
-            f"{requested} is out of range: one decision can set {labels.get_parameter_label(name)} to between "
-            f"{minimum} and {maximum}."
+            "{requested} is out of range: one decision can set {name} to between {minimum} and {maximum}.",
+            requested=requested,
+            name=labels.get_parameter_label(name),
+            minimum=minimum,
+            maximum=maximum,
         )
 
 
@@ -210,7 +215,8 @@ def _resolve_candidate(tx: Transaction, context: NodeContext, text: str) -> byte
     member_id = resolve_member(tx, context, text)
     if not context.require_membership().roster.is_active(member_id):
         raise InvalidInputError(
-            f"{get_display_name(tx, context, member_id)} currently has no voting rights and cannot hold an office."
+            "{tx} currently has no voting rights and cannot hold an office.",
+            tx=get_display_name(tx, context, member_id),
         )
     return member_id
 
@@ -226,4 +232,4 @@ def find_policy_parameter(context: NodeContext, policy: Iterable[Json], text: st
     for parameter in policy:
         if parameter["name"] == name:
             return parameter
-    raise NotFoundError(f"Unknown policy parameter '{text}'. Run `coopnode policy` to list them.")
+    raise NotFoundError("Unknown policy parameter '{text}'. Run `coopnode policy` to list them.", text=text)

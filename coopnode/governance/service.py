@@ -10,7 +10,6 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import labels
@@ -79,10 +78,10 @@ def require_voting_rights(context: NodeContext) -> None:
         return  # non-members are reported elsewhere
     if entry.suspended_until_ms:
         until = labels.moment(entry.suspended_until_ms)
-        raise NodeError(_("You are suspended until {moment} and cannot vote.", moment=until))
+        raise NodeError("You are suspended until {moment} and cannot vote.", moment=until)
     if entry.status == NEWCOMER:
         from_ms = labels.moment(state.get_voting_start_ms(entry))
-        raise NodeError(_("As a new member, you can vote from {moment}. You can already comment.", moment=from_ms))
+        raise NodeError("As a new member, you can vote from {moment}. You can already comment.", moment=from_ms)
     if entry.status == DORMANT:
         raise NodeError("Your membership is dormant due to inactivity. Run `coopnode coop reactivate` to vote again.")
     raise NodeError("You are a non-voting associate. Ask a member to propose full membership (`--reinstate`).")
@@ -111,7 +110,7 @@ def cast_ballot(
         low, high = labels.format_policy_value(name, poll.low), labels.format_policy_value(name, poll.high)
         requested = labels.format_policy_value(name, choice)
         raise InvalidInputError(
-            _("{value} is out of range: this poll allows {low} to {high}.", value=requested, low=low, high=high)
+            "{value} is out of range: this poll allows {low} to {high}.", value=requested, low=low, high=high
         )
     fields: dict[str, Any] = {"proposal": poll.poll_id, "choice": choice}
     earlier = ballot_lists.build_earlier_field(_get_own_ballot(tx, context, poll))

@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
@@ -26,8 +26,9 @@ def set_stock(
     key = _parse_listing_key(sku)
     if own_records.get_own_record(tx, context, LISTING, key) is None:
         raise NotFoundError(
-            f"Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
-            "it with `coopnode stock import` or `coopnode stock add`."
+            "Product '{sku}' is not in your inventory. Run `coopnode stock list` to see your products, or add "
+            "it with `coopnode stock import` or `coopnode stock add`.",
+            sku=sku,
         )
     value: Json = {"updated_at_ms": context.env.now_ms()}
     if available is None:
@@ -39,7 +40,7 @@ def set_stock(
         "sku": sku,
         "quantity_milli": quantity_milli,
         "available": available,
-        **publication_status.get_publication_status(tx, context),
+        **publication_status.legacy_publication_status(tx, context),
     }, post_commit
 
 
@@ -52,19 +53,19 @@ def add_listing(
         stock = {"updated_at_ms": context.env.now_ms(), "quantity_milli": quantity_milli}
         rows.append((STOCK, records.make_stock_key(sku), stock))
     post_commit = own_records.publish_records(tx, context, rows)
-    return {"sku": sku, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"sku": sku, **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def remove_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Json, PostCommit]:
     """Remove a listing and its stock from the catalog."""
     key = _parse_listing_key(sku)
     if own_records.get_own_record(tx, context, LISTING, key) is None:
-        raise NotFoundError(f"Product '{sku}' is not in your inventory.")
+        raise NotFoundError("Product '{sku}' is not in your inventory.", sku=sku)
     tx.pending_edits.add(
         [(LISTING, key, None), *((STOCK, stock_key, None) for stock_key in _find_stock_keys(tx, context, key))]
     )
     post_commit = context.publish(tx)
-    return {"sku": sku, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"sku": sku, **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def show_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Json, PostCommit]:
@@ -72,7 +73,7 @@ def show_listing(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Js
     key = _parse_listing_key(sku)
     value = own_records.get_own_record(tx, context, LISTING, key)
     if value is None:
-        raise NotFoundError(f"Product '{sku}' is not in your inventory.")
+        raise NotFoundError("Product '{sku}' is not in your inventory.", sku=sku)
     listing = records.decode_record(LISTING, key, value)
     return _summarize_listing(tx, context, key, value, is_pending=tx.pending_edits.get(LISTING, key)[0]) | {
         "listing": listing
@@ -118,7 +119,7 @@ def list_listings(
         "total": len(keys),
         "offset": offset,
         "articles": summaries,
-        **publication_status.get_publication_status(tx, context),
+        **publication_status.legacy_publication_status(tx, context),
     }, PostCommit()
 
 
@@ -127,7 +128,7 @@ def set_profile(tx: Transaction, context: NodeContext, *, profile: Json) -> tupl
     if "opening_hours" in profile:
         profile = profile | {"opening_hours": opening_hours.parse_opening_hours(profile["opening_hours"])}
     post_commit = own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, profile)])
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def _find_stock_keys(tx: Transaction, context: NodeContext, key: bytes) -> list[bytes]:
@@ -143,7 +144,9 @@ def _parse_listing_key(sku: str) -> bytes:
     try:
         return records.make_listing_key(sku)
     except ProtocolError as error:
-        raise InvalidInputError(f"'{sku}' is not a valid SKU: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            "'{sku}' is not a valid SKU: {detail}.", sku=sku, detail=error.detail, problem=error.reason.value
+        ) from error
 
 
 def _summarize_listing(tx: Transaction, context: NodeContext, key: bytes, value: bytes, *, is_pending: bool) -> Json:
@@ -164,10 +167,10 @@ def _summarize_listing(tx: Transaction, context: NodeContext, key: bytes, value:
 
 
 OPERATIONS = (
-    RpcOperation("stock.set", set_stock),
-    RpcOperation("stock.add", add_listing),
-    RpcOperation("stock.remove", remove_listing),
-    RpcOperation("stock.show", show_listing, is_read_only=True),
-    RpcOperation("stock.list", list_listings, is_read_only=True),
-    RpcOperation("profile.set", set_profile),
+    LegacyOperation("stock.set", set_stock),
+    LegacyOperation("stock.add", add_listing),
+    LegacyOperation("stock.remove", remove_listing),
+    LegacyOperation("stock.show", show_listing, is_read_only=True),
+    LegacyOperation("stock.list", list_listings, is_read_only=True),
+    LegacyOperation("profile.set", set_profile),
 )

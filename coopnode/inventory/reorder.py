@@ -11,7 +11,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
@@ -29,16 +29,18 @@ def set_reorder_rule(
     """Set a product's reorder point and quantity. `line` instead gives a shopping list line to buy."""
     listing = _find_listing(tx, context, sku)
     if listing is None:
-        raise NotFoundError(f"Product '{sku}' is not in your inventory.")
+        raise NotFoundError("Product '{sku}' is not in your inventory.", sku=sku)
     if not 0 <= point_milli <= MAX_QUANTITY_MILLI:
         raise InvalidInputError("The reorder point must be 0 or more.")
     if not 1 <= lot <= MAX_REORDER_QUANTITY:
-        raise InvalidInputError(f"The reorder quantity must be between 1 and {MAX_REORDER_QUANTITY:,}.")
+        raise InvalidInputError("The reorder quantity must be between 1 and {limit:,}.", limit=MAX_REORDER_QUANTITY)
     if not line:
         line = f"{lot} x {listing.get('gtin') or listing['title']}"
     parsed_line = parse.parse_line(line)
     if parsed_line is None or not (parsed_line.words or parsed_line.code):
-        raise InvalidInputError(f"'{line[:100]}' is not a valid shopping list line. Example: 25 kg rye flour.")
+        raise InvalidInputError(
+            "'{line}' is not a valid shopping list line. Example: 25 kg rye flour.", line=line[:100]
+        )
     rule = ReorderRuleRow(sku, point_milli, parsed_line.raw)
     tx.reorder_rules.save(rule)
     return _serialize_rule(tx, context, rule, listing), PostCommit()
@@ -47,7 +49,7 @@ def set_reorder_rule(
 def remove_reorder_rule(tx: Transaction, context: NodeContext, *, sku: str) -> tuple[Json, PostCommit]:
     """Remove a product's reorder point."""
     if not tx.reorder_rules.delete(sku):
-        raise NotFoundError(f"'{sku}' has no reorder point.")
+        raise NotFoundError("'{sku}' has no reorder point.", sku=sku)
     return {"sku": sku}, PostCommit()
 
 
@@ -89,7 +91,7 @@ def _find_listing(tx: Transaction, context: NodeContext, sku: str) -> Json | Non
 
 
 OPERATIONS = (
-    RpcOperation("reorder.set", set_reorder_rule),
-    RpcOperation("reorder.remove", remove_reorder_rule),
-    RpcOperation("reorder.list", list_reorder_rules, is_read_only=True),
+    LegacyOperation("reorder.set", set_reorder_rule),
+    LegacyOperation("reorder.remove", remove_reorder_rule),
+    LegacyOperation("reorder.list", list_reorder_rules, is_read_only=True),
 )

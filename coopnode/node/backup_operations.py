@@ -8,7 +8,7 @@ from __future__ import annotations
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.storage import Transaction, snapshot
 
 
@@ -23,4 +23,4 @@ def snapshot_database(tx: Transaction, context: NodeContext) -> tuple[Json, Post
     }, PostCommit()
 
 
-OPERATIONS = (RpcOperation("backup.copy", snapshot_database, is_read_only=True),)
+OPERATIONS = (LegacyOperation("backup.copy", snapshot_database, is_read_only=True),)

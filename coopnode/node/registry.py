@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from coopnode.common.errors import NotFoundError
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation, RpcOperation
 from coopnode.goal_rooms import calendar as room_calendar
 from coopnode.goal_rooms import export as room_export
 from coopnode.goal_rooms import guests as room_guests
@@ -42,7 +42,7 @@ from coopnode.shopping import operations as shopping_operations
 from coopnode.shopping import rfq_operations
 from coopnode.treasury import operations as treasury_operations
 
-OPERATIONS: Mapping[str, RpcOperation] = {
+OPERATIONS: Mapping[str, LegacyOperation | RpcOperation] = {
     operation.name: operation
     for operation in (
         *room_calendar.OPERATIONS,
@@ -84,11 +84,18 @@ OPERATIONS: Mapping[str, RpcOperation] = {
 """The operations that run in a single transaction, by name."""
 
 
-def require_operation(name: str) -> RpcOperation:
+def require_operation(name: str) -> LegacyOperation | RpcOperation:
     """Return the operation called `name`. Raises NotFoundError if there is none."""
     operation = OPERATIONS.get(name)
     if operation is None:
-        raise NotFoundError(f"Unknown operation '{name}'.")
+        raise NotFoundError("Unknown operation '{name}'.", name=name)
+    return operation
+
+
+def get_operation(name: str) -> RpcOperation:
+    """Return the operation called `name`. Raises NotFoundError if there is none."""
+    operation = require_operation(name)
+    assert isinstance(operation, RpcOperation)
     return operation
 
 

@@ -21,6 +21,7 @@ import aiohttp
 from coopnode.catalog.change_feed import ChangeFeed
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.common.replica_config import ReplicaScope
+from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
@@ -207,6 +208,16 @@ class NodeRuntime:
         """Run an action in a write transaction, then its post-commit work."""
         result, post_commit = await self.write(action)
         await self.run_post_commit(post_commit, None)
+        return result
+
+    async def execute(self, request: RpcRequest[T]) -> T:
+        """Run an RPC operation in one transaction and return its result. Raises NodeError or StorageError."""
+        operation = registry.get_operation(get_operation_name(type(request)))
+        result: T
+        if operation.is_read_only:
+            result, _ = await self.read(operation.run, self.context, request)
+        else:
+            result = await self.run_action(lambda tx: operation.run(tx, self.context, request))
         return result
 
     async def run_post_commit(

@@ -115,10 +115,10 @@ def _parse_invitation(context: NodeContext, text: str) -> InvitationCode:
     try:
         parsed_invitation = invitation.parse_invitation(text)
     except ProtocolError as rejection:
-        raise NodeError(f"The invitation is invalid or incomplete: {rejection.detail}.") from rejection
+        raise NodeError("The invitation is invalid or incomplete: {detail}.", detail=rejection.detail) from rejection
     membership = context.membership
     if membership is not None and (context.is_member or membership.coop_id != parsed_invitation.coop_id):
-        raise NodeError(f"This node already belongs to the co-op '{membership.roster.name}'.")
+        raise NodeError("This node already belongs to the co-op '{name}'.", name=membership.roster.name)
     return parsed_invitation
 
 
@@ -135,7 +135,8 @@ async def _try_endpoints(
                 errors.append(f"{url}: {error or type(error).__name__}")
     details = "; ".join(errors) or "the invitation contains no address"
     raise NodeError(
-        f"Could not reach any member's node to join ({details}). Ask for a new invitation or try again later."
+        "Could not reach any member's node to join ({details}). Ask for a new invitation or try again later.",
+        details=details,
     )
 
 
@@ -265,7 +266,7 @@ async def _get(client: aiohttp.ClientSession, url: str) -> bytes:
         async for chunk in response.content.iter_any():  # a single read returns only the bytes received so far
             data += chunk
             if len(data) > 4 * MAX_MESSAGE_BYTES:
-                raise NodeError(f"The response from {url} is too large.")
+                raise NodeError("The response from {url} is too large.", url=url)
         return bytes(data)
 
 
@@ -275,7 +276,7 @@ async def _submit_application(
     body = encode([parsed_invitation.statement.signed.to_bytes(), application])
     async with client.post(f"{url}/coop/v1/applications", data=body, allow_redirects=False) as response:
         if response.status >= 400:
-            raise NodeError(f"The application was rejected: {await _read_problem_detail(response)}")
+            raise NodeError("The application was rejected: {value}", value=await _read_problem_detail(response))
 
 
 async def _read_problem_detail(response: aiohttp.ClientResponse) -> str:

@@ -39,7 +39,7 @@ class ShoppingList:
         """Parse the list. Raises InvalidInputError if it is too long."""
         parsed_lines = parse.parse_list(self.text, MAX_LIST_ITEMS)
         if len(parsed_lines) > MAX_LIST_ITEMS:
-            raise InvalidInputError(f"A list can have at most {MAX_LIST_ITEMS} items.")
+            raise InvalidInputError("A list can have at most {limit} items.", limit=MAX_LIST_ITEMS)
         return parsed_lines
 
     def get_preference(self, line: ShoppingListLine) -> LinePreference:

@@ -48,9 +48,7 @@ def parse_opening_hours(text: str) -> str:
     for candidate in (plain, _normalize_hours(plain)):
         if validate(candidate):
             return candidate
-    raise InvalidInputError(
-        i18n._("Enter the opening hours in this form: Mo-Fr 08:00-12:00, 13:30-18:00; Sa 08:00-12:00.")
-    )
+    raise InvalidInputError("Enter the opening hours in this form: Mo-Fr 08:00-12:00, 13:30-18:00; Sa 08:00-12:00.")
 
 
 def format_opening_hours(hours: str) -> str:
@@ -82,7 +80,7 @@ def parse_local_time(text: str) -> datetime:
     except ValueError:
         parsed = None
     if parsed is None or parsed.year not in VALID_YEARS:
-        raise InvalidInputError(i18n._("Enter the date and time in this form: 2027-03-14T09:30."))
+        raise InvalidInputError("Enter the date and time in this form: 2027-03-14T09:30.")
     return parsed
 
 

@@ -8,7 +8,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.shopping import models
 from coopnode.shopping.match_models import LinePreference
 from coopnode.shopping.models import ShoppingList
@@ -25,13 +25,13 @@ def save_shopping_list(
     """Save a named list from its text, or from a link that also carries product choices."""
     name = " ".join(name.split())
     if not 1 <= len(name) <= MAX_NAME_CHARS:
-        raise InvalidInputError(f"The list name must have 1 to {MAX_NAME_CHARS} characters.")
+        raise InvalidInputError("The list name must have 1 to {limit} characters.", limit=MAX_NAME_CHARS)
     shopping_list = models.decode_list_link(link) if link else ShoppingList(text)
     lines = shopping_list.parse_lines()
     if not lines:
         raise InvalidInputError("The list is empty.")
     if tx.shopping.get_list(name) is None and len(tx.shopping.list_all()) >= MAX_LISTS:
-        raise InvalidInputError(f"You have reached the limit of {MAX_LISTS} lists. Remove one first.")
+        raise InvalidInputError("You have reached the limit of {limit} lists. Remove one first.", limit=MAX_LISTS)
     tx.shopping.save_list(ShoppingListRow(name, models.encode_list_link(shopping_list), context.env.now_ms()))
     return {"name": name, "lines": len(lines)}, PostCommit()
 
@@ -94,12 +94,14 @@ def save_preferences(tx: Transaction, shopping_list: ShoppingList, keys: list[st
 
 
 def _list_not_found(name: str) -> NotFoundError:
-    return NotFoundError(f"List '{name}' does not exist. Run `coopnode shopping-list show` to see your lists.")
+    return NotFoundError(
+        "List '{name}' does not exist. Run `coopnode shopping-list show` to see your lists.", name=name
+    )
 
 
 OPERATIONS = (
-    RpcOperation("shopping_list.keep", save_shopping_list),
-    RpcOperation("shopping_list.remove", remove_shopping_list),
-    RpcOperation("shopping_list.show", show_shopping_lists, is_read_only=True),
-    RpcOperation("shopping_list.choose", set_product_preference),
+    LegacyOperation("shopping_list.keep", save_shopping_list),
+    LegacyOperation("shopping_list.remove", remove_shopping_list),
+    LegacyOperation("shopping_list.show", show_shopping_lists, is_read_only=True),
+    LegacyOperation("shopping_list.choose", set_product_preference),
 )

@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, parse_money
+from coopnode.core.rpc import LegacyOperation, parse_money
 from coopnode.protocol.catalog.records import RFQ
 from coopnode.shopping import labels
 from coopnode.shopping import rfqs as shopping_rfqs
@@ -41,7 +41,7 @@ def add_rfq(
     if line is None or not (line.words or line.code):
         raise InvalidInputError("Enter what you are looking for, such as: 200 kg rye.")
     if not 1 <= days <= MAX_RFQ_DAYS:
-        raise InvalidInputError(f"A request must stay open for 1 to {MAX_RFQ_DAYS} days.")
+        raise InvalidInputError("A request must stay open for 1 to {limit} days.", limit=MAX_RFQ_DAYS)
     if kind not in ("", shopping_rfqs.HELP_REQUEST, shopping_rfqs.HELP_OFFER):
         raise InvalidInputError("The kind must be a request for help, an offer of help, or goods and services.")
     now_ms, title = context.env.now_ms(), line.words or line.code
@@ -57,7 +57,11 @@ def add_rfq(
         fields |= {"quantity_milli": line.quantity.milli, "unit": line.quantity.unit}
     key = shopping_rfqs.derive_rfq_key(title)
     post_commit = own_records.publish_records(tx, context, [(RFQ, key, fields)])
-    return {"key": key.decode(), "title": title, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {
+        "key": key.decode(),
+        "title": title,
+        **publication_status.legacy_publication_status(tx, context),
+    }, post_commit
 
 
 def remove_rfq(tx: Transaction, context: NodeContext, *, what: str) -> tuple[Json, PostCommit]:
@@ -71,9 +75,9 @@ def remove_rfq(tx: Transaction, context: NodeContext, *, what: str) -> tuple[Jso
         None,
     )
     if key is None:
-        raise NotFoundError(f"You have no request for '{what}'.")
+        raise NotFoundError("You have no request for '{what}'.", what=what)
     post_commit = own_records.publish_records(tx, context, [(RFQ, key, None)])
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def list_rfqs(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
@@ -86,7 +90,7 @@ def list_rfqs(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
 
 
 OPERATIONS = (
-    RpcOperation("rfq.add", add_rfq),
-    RpcOperation("rfq.remove", remove_rfq),
-    RpcOperation("rfq.list", list_rfqs, is_read_only=True),
+    LegacyOperation("rfq.add", add_rfq),
+    LegacyOperation("rfq.remove", remove_rfq),
+    LegacyOperation("rfq.list", list_rfqs, is_read_only=True),
 )

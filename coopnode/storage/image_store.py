@@ -123,8 +123,9 @@ class ImageStore:
             self._own_bytes = sum(file.size for file in self.iter_own_images())
         if self._own_bytes + added_bytes > self._max_own_bytes:
             raise NodeError(
-                f"Your images have reached the limit of {self._max_own_bytes // MB:,} MB. Increase "
-                "`max_own_images_mb` in the settings. Images that no listing uses are deleted after a month.",
+                "Your images have reached the limit of {limit:,} MB. Increase `max_own_images_mb` in the "
+                "settings. Images that no listing uses are deleted after a month.",
+                limit=self._max_own_bytes // MB,
                 status=507,
                 problem="no_space",
             )

@@ -14,7 +14,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, parse_date_ms, parse_member_id
+from coopnode.core.rpc import LegacyOperation, parse_date_ms, parse_member_id
 from coopnode.protocol.catalog.office_records import OfficeTerm
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
@@ -57,7 +57,7 @@ def record_journal_entry(
     )
     key = f"{context.env.now_ms():013}-{context.env.random_bytes(4).hex()}"
     post_commit = own_records.publish_records(tx, context, [(JOURNAL_COLLECTION, key.encode(), value)])
-    return {"key": key, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"key": key, **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def show_statement(
@@ -113,7 +113,7 @@ def mark_statement_paid(
         for kind, amount_minor in statement.get_settlement_entries()
     ]
     post_commit = own_records.publish_records(tx, context, rows)
-    return {"settled": text, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"settled": text, **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def report_node_cost(
@@ -122,7 +122,7 @@ def report_node_cost(
     """Publish this node's total monthly running cost. "" or 0 removes it."""
     cost = _parse_money(amount or "0", currency.strip() or context.config.currency, "month_minor")
     value = cost | ({"text": text.strip()} if text.strip() else {}) if cost["month_minor"] else None
-    return publication_status.get_publication_status(tx, context), own_records.publish_records(
+    return publication_status.legacy_publication_status(tx, context), own_records.publish_records(
         tx, context, [(COST_COLLECTION, COST_KEY, value)]
     )
 
@@ -132,7 +132,9 @@ def export_treasury_journal(
 ) -> tuple[Json, PostCommit]:
     """Export the journal for hledger or Beancount, or as CSV."""
     if form not in set(JournalFormat):
-        raise InvalidInputError(f"Unknown export format. Choose one of: {', '.join(JournalFormat)}.")
+        raise InvalidInputError(
+            "Unknown export format. Choose one of: {journalformat}.", journalformat=", ".join(JournalFormat)
+        )
     report, catalog = (
         reports.build_treasury_report(tx, context, parse_period(period, context.env.now_ms())),
         CatalogReader(tx, context),
@@ -160,7 +162,9 @@ def parse_period(text: str, now_ms: int) -> AccountingPeriod:
     month = int(match[2]) if match and match[2] else 0
     if match is None or (match[2] and not 1 <= month <= 12):
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is not a valid period. Enter a year such as {year} or a month such as {year}-01."
+            "'{text}' is not a valid period. Enter a year such as {year} or a month such as {year}-01.",
+            text=truncate_input(text),
+            year=year,
         )
     first = int(match[1]) * 100
     return AccountingPeriod(first + month, first + month) if month else AccountingPeriod(first + 1, first + 12)
@@ -216,7 +220,9 @@ def _parse_journal_input(
     try:
         journal.parse_journal_entry(value)
     except ProtocolError as error:
-        raise InvalidInputError(f"Invalid journal entry: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            "Invalid journal entry: {detail}.", detail=error.detail, problem=error.reason.value
+        ) from error
     return value
 
 
@@ -230,7 +236,7 @@ def _parse_money(amount: str, currency: str, field: str) -> dict[str, Any]:
     try:
         return {field: parse_price(amount, currency), "currency": currency}
     except ParseError as error:
-        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:].rstrip('.')}.") from error
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> bytes:
@@ -246,11 +252,11 @@ def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> b
 
 
 OPERATIONS = (
-    RpcOperation("treasury.show", show_treasury, is_read_only=True),
-    RpcOperation("treasury.book", record_journal_entry),
-    RpcOperation("treasury.bill", show_statement, is_read_only=True),
-    RpcOperation("treasury.bills", export_statements, is_read_only=True),
-    RpcOperation("treasury.settle", mark_statement_paid),
-    RpcOperation("treasury.cost", report_node_cost),
-    RpcOperation("treasury.export", export_treasury_journal, is_read_only=True),
+    LegacyOperation("treasury.show", show_treasury, is_read_only=True),
+    LegacyOperation("treasury.book", record_journal_entry),
+    LegacyOperation("treasury.bill", show_statement, is_read_only=True),
+    LegacyOperation("treasury.bills", export_statements, is_read_only=True),
+    LegacyOperation("treasury.settle", mark_statement_paid),
+    LegacyOperation("treasury.cost", report_node_cost),
+    LegacyOperation("treasury.export", export_treasury_journal, is_read_only=True),
 )

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import msgpack
+import msgspec
 from aiohttp import web
 
 from coopnode.catalog import barcode_lookup
@@ -21,6 +22,7 @@ from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import audit
@@ -74,6 +76,13 @@ class ControlServer:
         self._metrics = metrics or MetricsCollector(node, RequestMetrics(), ReadinessChecker(node))
         self._shopping = shopping or ShoppingService(node, self._cache)
         self._manual_sync: OnDemandSync | None = None
+        self._node_operations: dict[type[RpcRequest[Any]], Callable[[Any], Awaitable[object]]] = {
+            # Catalog
+            # Shopping
+            # Governance
+            # Feeds
+            # Node
+        }
         self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {
             "search": self._search,
             "shopping_list.match": self._match_shopping_list,
@@ -137,16 +146,19 @@ class ControlServer:
             return _msgpack_response({"error": f"Invalid command: {error}.", "problem": "bad_input"}, status=400)
         return _msgpack_response(result, status=200)
 
-    async def _dispatch(self, name: str, arguments: dict[str, Any]) -> Json:
+    async def _dispatch(self, name: str, arguments: dict[str, Any]) -> object:
+        for request_type, node_operation in self._node_operations.items():
+            if get_operation_name(request_type) == name:
+                return await node_operation(parse_request(request_type, arguments))
         handler = self._handlers.get(name)
         if handler is not None:
             return await handler(**arguments)
         operation = require_operation(name)
         context = self._node.context
         if operation.is_read_only:
-            result, _ = await self._node.read(operation.run, context, **arguments)
+            result, _ = await self._node.read(operation.run_legacy, context, **arguments)
             return result
-        return await self._node.run_action(lambda tx: operation.run(tx, context, **arguments))
+        return await self._node.run_action(lambda tx: operation.run_legacy(tx, context, **arguments))
 
     # Operations that need more than a transaction
 
@@ -305,7 +317,7 @@ class ControlServer:
         """
         origin = await self._node.read(lambda tx: tx.feeds.get_origin(sku))
         if origin is None or origin[0] != name:
-            raise NotFoundError(f"Feed '{name}' has not imported a listing with SKU '{sku}'.")
+            raise NotFoundError("Feed '{name}' has not imported a listing with SKU '{sku}'.", name=name, sku=sku)
         sale = sale or self._node.context.env.random_bytes(16).hex()
         await self._node.feeds.queue_sale(sku, location, -pieces, sale=sale)
         outcome = await self._node.feeds.sales.wait_for_attempt(sale, SALE_SYNC_TIMEOUT_S)
@@ -314,7 +326,7 @@ class ControlServer:
             "sku": sku,
             "left": outcome.remaining_stock or None,
             "stands": outcome.status,
-            "trouble": outcome.last_error,
+            "error_message": outcome.last_error,
         }
 
     async def _verify_chain(self) -> Json:
@@ -397,5 +409,5 @@ def _list_peer_addresses(tx: Transaction) -> list[Json]:
     ]
 
 
-def _msgpack_response(value: Json, *, status: int) -> web.Response:
-    return web.Response(body=msgpack.packb(value, use_bin_type=True), status=status, content_type="application/msgpack")
+def _msgpack_response(value: object, *, status: int) -> web.Response:
+    return web.Response(body=msgspec.msgpack.encode(value), status=status, content_type="application/msgpack")

@@ -197,14 +197,19 @@ def _bind(host: str, port: int) -> socket.socket:
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
             raise NodeError(
-                f"Port {port} on {host} is already in use. Stop the other program or choose another port with "
-                "`--port 8421` or the 'port' setting."
+                "Port {port} on {host} is already in use. Stop the other program or choose another port with "
+                "`--port 8421` or the 'port' setting.",
+                port=port,
+                host=host,
             ) from error
         if error.errno == errno.EACCES:
-            raise NodeError(f"Permission denied for port {port}. Use a port above 1023.") from error
+            raise NodeError("Permission denied for port {port}. Use a port above 1023.", port=port) from error
         if error.errno == errno.EADDRNOTAVAIL or isinstance(error, socket.gaierror):
             raise NodeError(
-                f"{host} is not an address of this machine. Set 'host' to 127.0.0.1 behind a proxy, or to "
-                "0.0.0.0 to listen on all interfaces. Put the public address in 'public_url'."
+                "{host} is not an address of this machine. Set 'host' to 127.0.0.1 behind a proxy, or to "
+                "0.0.0.0 to listen on all interfaces. Put the public address in 'public_url'.",
+                host=host,
             ) from error
-        raise NodeError(f"Cannot listen on {host}:{port}: {error.strerror or error}.") from error
+        raise NodeError(
+            "Cannot listen on {host}:{port}: {reason}.", host=host, port=port, reason=error.strerror or error
+        ) from error

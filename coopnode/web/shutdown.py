@@ -63,7 +63,7 @@ class ShutdownController:
             raise (
                 error
                 if isinstance(error, (NodeError, StorageError))
-                else NodeError(f"The node stopped because of an error: {error}")
+                else NodeError("The node stopped because of an error: {reason}", reason=error)
             )
 
 

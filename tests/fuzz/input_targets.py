@@ -133,7 +133,7 @@ def _formula_seeds() -> list[FuzzCase]:
 
 def _evaluate_formula(case: FuzzCase) -> str:
     rows = {decode_text(case["called"]): decode_text(case["figure"]), "cost": decode_text(case["data"])}
-    return ", ".join(row["trouble"][:20] for row in scenarios.evaluate_table(rows))
+    return ", ".join(row["error_message"][:20] for row in scenarios.evaluate_table(rows))
 
 
 def _resize_image(case: FuzzCase) -> None:

@@ -31,6 +31,7 @@ MESSAGE_SOURCES = tuple(
 """Packages with messages that can appear on a web page or in an email."""
 KEYWORDS = {
     "_": None,
+    "Message": None,
     "say": None,
     "make_phrase": None,
     "translate_html": None,
@@ -102,7 +103,8 @@ def extract_messages() -> Iterator[tuple[MessageId, str]]:
                     and node.args
                 ):
                     for message in _extract_error_messages(node.args[0]):
-                        yield message, path.relative_to(ROOT).as_posix()
+                        if _has_words(message):
+                            yield message, path.relative_to(ROOT).as_posix()
     for message in (*ROW_LABELS, *(text for _kind, text in HTTP_PROBLEMS.values())):
         yield message, "coopnode/web/middleware/responses.py"
     for label in (*FIELD_LABELS.values(), *MappingReason):
@@ -137,8 +139,13 @@ def _extract_from_file(
     with path.open("rb") as file:
         for _line, message, _comments, _context in extract(method, file, keywords, options=options):
             message_id = tuple(message) if isinstance(message, (tuple, list)) else message
-            if message_id and (isinstance(message_id, tuple) or re.search(r"\w", message_id)):
+            if message_id and (isinstance(message_id, tuple) or _has_words(message_id)):
                 yield message_id, path.relative_to(ROOT).as_posix()  # type: ignore[misc]
+
+
+def _has_words(message: str) -> bool:
+    """Return whether a message has anything to translate besides placeholders and punctuation."""
+    return re.search(r"[\w%]", re.sub(r"\{[^}]*\}", "", message)) is not None
 
 
 def get_catalog_path(language: str, extension: str = "po") -> Path:

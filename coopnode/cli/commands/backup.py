@@ -101,7 +101,7 @@ def restore(state: CliContext, *, file: Path, folder: Path | None, as_json: bool
 
     target = state.data_dir if folder is None else DataDirectory(folder)
     if SocketRpcClient.find(target) is not None:
-        raise NodeError(f"The node in {target.path} is running. Stop it first: `coopnode stop`.")
+        raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=target.path)
     passphrase = prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
     result = node_backup.restore_backup(file, passphrase, target, Environment())
     if as_json:

@@ -99,4 +99,4 @@ def _format_scope(grant: dict[str, Any]) -> str:
 
 
 def _print_result(response: dict[str, Any], message: str, *, as_json: bool) -> None:
-    output.print_published(response, message, as_json=as_json)
+    output.legacy_print_published(response, message, as_json=as_json)

@@ -46,7 +46,7 @@ def migrate(state: CliContext, *, to: tuple[str, ...], replace: bool, as_json: b
     data_dir.check_exists()
     kind = POSTGRES if config.load_config(data_dir.config).store else SQLITE
     if sources not in ([], [kind]):
-        raise InvalidInputError(f"This node's database is in {kind}. Use that as FROM, or omit FROM.")
+        raise InvalidInputError("This node's database is in {kind}. Use that as FROM, or omit FROM.", kind=kind)
     if SocketRpcClient.find(data_dir) is not None:
         raise NodeError("The node is running. Stop it with `coopnode stop`, and try again.")
     with data_dir.lock():
@@ -71,7 +71,11 @@ def _resolve_target(target: str) -> str:
         return target
     if target == POSTGRES and os.environ.get("PGDATABASE"):
         return dsn.build_dsn_from_environment()
-    raise InvalidInputError(f"Invalid target: use a postgresql:// URL, {POSTGRES} if PGDATABASE is set, or {SQLITE}.")
+    raise InvalidInputError(
+        "Invalid target: use a postgresql:// URL, {postgres} if PGDATABASE is set, or {sqlite}.",
+        postgres=POSTGRES,
+        sqlite=SQLITE,
+    )
 
 
 def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool) -> tuple[int, Path | None]:

@@ -49,7 +49,7 @@ def set_discount(
         raise InvalidInputError("Use only one of --member, --criterion and --mutual.")
     audience = next((kind for kind, is_chosen in chosen.items() if is_chosen), "members")
     response = state.call("discount.set", name=name, who=audience, criterion=criterion, **fields)
-    output.print_published(response, f"Saved discount '{name}'. It is visible to members only.", as_json=as_json)
+    output.legacy_print_published(response, f"Saved discount '{name}'. It is visible to members only.", as_json=as_json)
 
 
 @discount.command("list")
@@ -73,7 +73,7 @@ def list_discounts(state: CliContext, *, as_json: bool) -> None:
             for entry in response["offered"]
         )
         output.print_table(("offered by", "discount", ">amount", "on"), rows)
-    output.print_publishing_status(response)
+    output.legacy_print_publishing_status(response)
 
 
 @discount.command("remove")
@@ -84,7 +84,7 @@ def list_discounts(state: CliContext, *, as_json: bool) -> None:
 def remove_discount(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a discount."""
     response = state.call("discount.remove", name=name)
-    output.print_published(response, f"Removed '{name}'.", as_json=as_json)
+    output.legacy_print_published(response, f"Removed '{name}'.", as_json=as_json)
 
 
 def _format_row(entry: dict[str, Any]) -> tuple[str, ...]:

@@ -90,7 +90,10 @@ def _read_credentials(*, prompt: bool) -> str:
     if credentials or not prompt:
         return credentials
     if not (sys.stdin and sys.stdin.isatty()):
-        raise NodeError(f"This feed needs credentials. Run the command in a terminal, or set {CREDENTIALS_ENV_VAR}.")
+        raise NodeError(
+            "This feed needs credentials. Run the command in a terminal, or set {credentials_env_var}.",
+            credentials_env_var=CREDENTIALS_ENV_VAR,
+        )
     return str(click.prompt("Credentials (key:secret, or a token)", hide_input=True, err=True))
 
 
@@ -217,7 +220,7 @@ def show_feed_log(state: CliContext, name: str, *, limit: int, as_json: bool) ->
             f"{entry['change']:+}",
             _SALE_STATUS_LABELS[entry["stands"]],
             entry["left"],
-            entry["trouble"],
+            entry["error_message"],
         )
         for entry in response["sales"]
     ]
@@ -266,15 +269,15 @@ def report_sale(
         output.print_json(response)
         return
     if response["stands"] == "given-up":
-        raise NodeError(response["trouble"])
+        raise NodeError(response["error_message"])
     if response["stands"] == "waits":
         output.print_line(f"{name} has not been updated yet. The node keeps retrying; see `coopnode feed log {name}`.")
     elif response["left"] is None:
         output.print_line(f"{name} does not track stock for {sku}; nothing was changed.")
     else:
         output.print_line(f"{sku}: {response['left']} left.")
-    if response["trouble"]:
-        output.print_note(response["trouble"])
+    if response["error_message"]:
+        output.print_note(response["error_message"])
 
 
 def _print_run(name: str, result: dict[str, Any], *, as_json: bool) -> None:
@@ -288,7 +291,7 @@ def _print_run(name: str, result: dict[str, Any], *, as_json: bool) -> None:
         )
         _print_problems(name, result)
     if result["outcome"] == "failed":
-        raise NodeError(result["trouble"])
+        raise NodeError(result["error_message"])
 
 
 def _print_problems(name: str, result: dict[str, Any]) -> None:
@@ -297,9 +300,11 @@ def _print_problems(name: str, result: dict[str, Any]) -> None:
     if result["others"]:
         output.print_note(f"{output.pluralize(result['others'], 'record')} skipped: owned by another feed.")
     if result["outcome"] == "asks":
-        output.print_note(f"{result['trouble']} Nothing was changed. To confirm, run: coopnode feed accept {name}")
-    elif result["trouble"] and result["outcome"] != "failed":
-        output.print_note(result["trouble"])
+        output.print_note(
+            f"{result['error_message']} Nothing was changed. To confirm, run: coopnode feed accept {name}"
+        )
+    elif result["error_message"] and result["outcome"] != "failed":
+        output.print_note(result["error_message"])
 
 
 def _format_run_scope(result: dict[str, Any]) -> str:
@@ -312,7 +317,7 @@ def _format_status(entry: dict[str, Any]) -> str:
     if entry["paused"]:
         return "paused"
     if entry["asks"]:
-        return f"needs confirmation: {entry['trouble']}"
+        return f"needs confirmation: {entry['error_message']}"
     if entry["failures"]:
-        return f"failing: {entry['trouble']}"
+        return f"failing: {entry['error_message']}"
     return "up to date" if entry["last"] else "not run yet"

@@ -48,7 +48,7 @@ def open_group_buy(state: CliContext, /, *, as_json: bool, **fields: Any) -> Non
         return
     output.print_line(f"Open until {output.format_time(response['closes_ms'])}: {response['pool']}")
     output.print_line(f"Maximum price per piece: {response['max_each']['text']}. {response['said']}")
-    output.print_publishing_status(response)
+    output.legacy_print_publishing_status(response)
 
 
 @group_buy.command("list")

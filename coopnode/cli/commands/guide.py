@@ -113,7 +113,7 @@ def write_guide(
     response = state.call_and_broadcast(
         "guide.write", title=title, text=text, name=slug, language=language, note=note, for_members=for_members
     )
-    output.print_published(response, f"Published at /guides/{response['name']}.", as_json=as_json)
+    output.legacy_print_published(response, f"Published at /guides/{response['name']}.", as_json=as_json)
 
 
 @guide.command("remove")
@@ -125,4 +125,4 @@ def write_guide(
 def remove_guide(state: CliContext, name: str, language: str, *, as_json: bool) -> None:
     """Remove the guide NAME."""
     response = state.call_and_broadcast("guide.remove", name=name, language=language)
-    output.print_published(response, f"Removed '{name}'.", as_json=as_json)
+    output.legacy_print_published(response, f"Removed '{name}'.", as_json=as_json)

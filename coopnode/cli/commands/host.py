@@ -171,8 +171,9 @@ def start_tenant(state: CliContext, seller: str, listings: int | None, disk: int
     before = tenants.get(seller)
     if before.status is TenantStatus.MOVED:
         raise InvalidInputError(
-            f"'{seller}' has moved, and two nodes for one member would conflict. To host the seller again, run "
-            f"`coopnode host remove {seller}` and import their archive."
+            "'{seller}' has moved, and two nodes for one member would conflict. To host the seller again, run "
+            "`coopnode host remove {seller}` and import their archive.",
+            seller=seller,
         )
     client = _require_running_node(state)
     key_passphrase = get_key_passphrase(before.data_dir)
@@ -203,7 +204,7 @@ def stop_tenant(state: CliContext, seller: str, *, as_json: bool) -> None:
 
     tenants = _load_tenants(state)
     if tenants.get(seller).status is TenantStatus.MOVED:
-        raise InvalidInputError(f"'{seller}' has moved and no longer runs here.")
+        raise InvalidInputError("'{seller}' has moved and no longer runs here.", seller=seller)
     after = tenants.set_status(seller, TenantStatus.STOPPED)
     _stop_tenant(state, after)
     _print_result(
@@ -322,8 +323,9 @@ def remove_tenant(state: CliContext, seller: str, *, for_good: bool, as_json: bo
     tenant = tenants.get(seller)
     if tenant.status is not TenantStatus.MOVED and not for_good:
         raise InvalidInputError(
-            f"'{seller}' has not moved, so their keys exist only here. Export them with `coopnode host export "
-            f"{seller} FILE`, or use --force to delete them anyway."
+            "'{seller}' has not moved, so their keys exist only here. Export them with `coopnode host export "
+            "{seller} FILE`, or use --force to delete them anyway.",
+            seller=seller,
         )
     if tenant.status is not TenantStatus.MOVED:
         tenants.set_status(seller, TenantStatus.STOPPED)
@@ -350,7 +352,7 @@ def _load_tenants(state: CliContext) -> TenantRegistry:
 def _require_running_node(state: CliContext) -> SocketRpcClient:
     client = SocketRpcClient.find(state.data_dir)
     if client is None:
-        raise NodeError(f"No node is running in {state.data_dir.path}. Start it with `coopnode run`.")
+        raise NodeError("No node is running in {path}. Start it with `coopnode run`.", path=state.data_dir.path)
     return client
 
 
@@ -371,14 +373,16 @@ def _wait_for_tenant(tenant: HostedTenant) -> SocketRpcClient:
         if client is not None:
             return client
         time.sleep(0.05)
-    raise NodeError(f"The node of '{tenant.name}' is not responding. Check {tenant.data_dir.path}.log.")
+    raise NodeError(
+        "The node of '{name}' is not responding. Check {path}.log.", name=tenant.name, path=tenant.data_dir.path
+    )
 
 
 def _create_login_link(tenant: HostedTenant) -> dict[str, Any]:
     from coopnode.node.hosting.tenants import TenantStatus
 
     if tenant.status is not TenantStatus.OPEN:
-        raise InvalidInputError(f"The node of '{tenant.name}' is {tenant.status} here.")
+        raise InvalidInputError("The node of '{name}' is {state} here.", name=tenant.name, state=tenant.status)
     response = _wait_for_tenant(tenant).call("login")
     # The first URL is the tenant's own port, which is only reachable from this machine.
     return {"url": response["urls"][-1], "minutes": response["minutes"]}

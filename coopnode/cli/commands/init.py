@@ -142,11 +142,13 @@ def create_node(data_dir: DataDirectory, passphrase: str | None, **settings: Any
     from coopnode.core import keystore
 
     if data_dir.exists():
-        raise NodeError(f"There is already a node in {data_dir.path}. Choose another directory with --home.")
+        raise NodeError("There is already a node in {path}. Choose another directory with --home.", path=data_dir.path)
     if data_dir.database.exists():
         raise NodeError(
-            f"{data_dir.path} contains a node's database but not its keys. Restore {data_dir.keys.name} from a "
-            "backup, or choose another directory with --home."
+            "{path} contains a node's database but not its keys. Restore {name} from a backup, or choose "
+            "another directory with --home.",
+            path=data_dir.path,
+            name=data_dir.keys.name,
         )
     config = config_module.NodeConfig(**settings)
     _validate_config(config)
@@ -170,9 +172,13 @@ def _validate_config(config: Any) -> None:
 
     size = len(config.name.encode(errors="replace"))
     if not config.name.strip() or size > MAX_NAME_BYTES or any(map(is_control, config.name)):
-        raise InvalidInputError(f"The name must be 1 to {MAX_NAME_BYTES} bytes long and contain no control characters.")
+        raise InvalidInputError(
+            "The name must be 1 to {limit} bytes long and contain no control characters.", limit=MAX_NAME_BYTES
+        )
     if len(config.currency) != 3 or not config.currency.isascii() or not config.currency.isupper():
-        raise InvalidInputError(f"'{config.currency}' is not a currency code: use three capital letters, such as EUR.")
+        raise InvalidInputError(
+            "'{currency}' is not a currency code: use three capital letters, such as EUR.", currency=config.currency
+        )
 
 
 def get_new_passphrase() -> str:
@@ -226,7 +232,7 @@ def set_profile(
     if place is not None:
         fields["place"] = _parse_coordinates(place)
     response = state.call("profile.set", profile=fields)
-    output.print_published(response, "Profile saved.", as_json=as_json)
+    output.legacy_print_published(response, "Profile saved.", as_json=as_json)
 
 
 def _parse_coordinates(text: str) -> dict[str, int]:
@@ -237,5 +243,5 @@ def _parse_coordinates(text: str) -> dict[str, int]:
         return {"lat_e7": int(latitude.scaleb(7)), "lon_e7": int(longitude.scaleb(7))}
     except (InvalidOperation, ValueError, OverflowError) as error:
         raise InvalidInputError(
-            f"'{text}' is not a valid location: use latitude,longitude in degrees, such as 52.5163,13.3777."
+            "'{text}' is not a valid location: use latitude,longitude in degrees, such as 52.5163,13.3777.", text=text
         ) from error

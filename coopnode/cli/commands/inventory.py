@@ -30,7 +30,7 @@ def set_stock(state: CliContext, sku: str, quantity: str, *, as_json: bool) -> N
         {"available": quantity == "in"} if quantity in ("in", "out") else parse_quantity_option(quantity)
     )
     response = state.call("stock.set", sku=sku, **values)
-    output.print_published(
+    output.legacy_print_published(
         response,
         f"{sku}: {quantity}" + (" of stock" if quantity == "out" else " stock" if quantity == "in" else ""),
         as_json=as_json,
@@ -66,7 +66,7 @@ def add_product(
     """
     values = {} if quantity is None else parse_quantity_option(quantity)
     response = state.call("stock.add", sku=sku, listing=_build_listing(state, title, given), **values)
-    output.print_published(response, f"Saved {sku}.", as_json=as_json)
+    output.legacy_print_published(response, f"Saved {sku}.", as_json=as_json)
 
 
 @inventory.command("remove")
@@ -77,7 +77,7 @@ def add_product(
 def remove_product(state: CliContext, sku: str, *, as_json: bool) -> None:
     """Remove a product from your catalog."""
     response = state.call("stock.remove", sku=sku)
-    output.print_published(response, f"Removed {sku}.", as_json=as_json)
+    output.legacy_print_published(response, f"Removed {sku}.", as_json=as_json)
 
 
 @inventory.command("list")
@@ -99,7 +99,7 @@ def list_stock(state: CliContext, limit: int, offset: int, *, as_json: bool) -> 
         output.print_table((" ", "sku", "title", ">price", ">stock"), [_format_row(product) for product in products])
     range_note = f", showing {offset + 1} to {offset + len(products)}" if 0 < len(products) < response["total"] else ""
     output.print_line(f"{output.pluralize(response['total'], 'product')}{range_note}.")
-    output.print_publishing_status(response)
+    output.legacy_print_publishing_status(response)
 
 
 def _format_row(product: dict[str, Any]) -> tuple[str, str, str, str, str]:
@@ -120,7 +120,7 @@ def parse_quantity_option(text: str) -> dict[str, Any]:
     try:
         return {"quantity_milli": parse_quantity(text)}
     except ParseError as error:
-        raise InvalidInputError(f"{error}. Enter a number such as 12 or 2.5.") from error
+        raise InvalidInputError("{reason}. Enter a number such as 12 or 2.5.", reason=error) from error
 
 
 def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> dict[str, Any]:
@@ -142,7 +142,7 @@ def _build_listing(state: CliContext, title: str, options: dict[str, Any]) -> di
         if options["unit"] is not None:
             listing["unit"] = fields.parse_unit_code(options["unit"])
     except ParseError as error:
-        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
     if options["category"] is not None:
         listing["category"] = fields.parse_category_path(options["category"])
     if options["tags"]:
@@ -156,7 +156,7 @@ def _fetch_product_data(state: CliContext, gtin: str | None) -> dict[str, Any]:
         raise InvalidInputError("Enter a title, or the --gtin of a product that other members sell.")
     response = state.call("stock.known", gtin=gtin)
     if not response["said"]:
-        raise InvalidInputError(f"No member sells {gtin} yet. Enter a title.")
+        raise InvalidInputError("No member sells {gtin} yet. Enter a title.", gtin=gtin)
     output.print_note(
         f"Product data copied from {', '.join(response['sellers'][:3])}. Review it with `coopnode stock list`."
     )

@@ -46,7 +46,7 @@ def choose_column_mapping(data_dir: DataDirectory, file: Path, changes: Iterable
     try:
         column_mapping.validate_mapping(mapping)
     except ParseError as error:
-        raise InvalidInputError(f"{file.name}: {error}.") from error
+        raise InvalidInputError("{name}: {reason}.", name=file.name, reason=error) from error
     import_pipeline.save_column_mapping(data_dir, table.columns, mapping)
 
 
@@ -57,11 +57,14 @@ def _apply_change(mapping: dict[str, str], change: str) -> None:
     name, equals, field = change.rpartition("=")
     column, field = " ".join(name.split()).casefold(), field.strip().casefold()
     if not equals or column not in mapping:
-        raise InvalidInputError(f"'{change[:60]}' does not name a column: use COLUMN=FIELD, such as VK=price.")
+        raise InvalidInputError(
+            "'{change}' does not name a column: use COLUMN=FIELD, such as VK=price.", change=change[:60]
+        )
     if field and field not in FIELD_LABELS:
         raise InvalidInputError(
-            f"'{field[:40]}' is not a valid field. Use one of {', '.join(FIELD_LABELS)}, or leave it empty to "
-            "skip the column."
+            "'{field}' is not a valid field. Use one of {field_labels}, or leave it empty to skip the column.",
+            field=field[:40],
+            field_labels=", ".join(FIELD_LABELS),
         )
     if field != ATTRIBUTE_FIELD:
         for other, other_field in mapping.items():

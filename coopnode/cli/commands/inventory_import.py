@@ -68,7 +68,9 @@ def import_inventory(
     _check_readable(file)
     currency_code = (currency or config.load_config(state.data_dir.config).currency).upper()
     if not re.fullmatch("[A-Z]{3}", currency_code):
-        raise InvalidInputError(f"'{currency_code[:40]}' is not a currency code such as EUR.")
+        raise InvalidInputError(
+            "'{currency_code}' is not a currency code such as EUR.", currency_code=currency_code[:40]
+        )
     with import_pipeline.acquire_import_lock(state.data_dir), state.open_client() as client:
         if ask or changes:
             inventory_columns.choose_column_mapping(state.data_dir, file, changes, interactive=ask)
@@ -90,8 +92,10 @@ def _check_readable(file: Path) -> None:
         file.open("rb").close()
     except PermissionError as error:
         raise InvalidInputError(
-            f"The account '{getuser()}' cannot read {file}. Copy it to a readable location such as /tmp, or "
-            "import it in the browser: `coopnode login`."
+            "The account '{getuser}' cannot read {file}. Copy it to a readable location such as /tmp, or "
+            "import it in the browser: `coopnode login`.",
+            getuser=getuser(),
+            file=file,
         ) from error
     except OSError:
         pass  # the importer reports other errors
@@ -172,8 +176,9 @@ def _print_report(
         _print_dry_run(response)
     if stopped:
         raise NodeError(
-            f"{output.pluralize(report.bad, 'invalid row')}: nothing was changed. Fix them, or import the other "
-            f"{output.pluralize(report.imported, 'product')} with --keep-going."
+            "{bad}: nothing was changed. Fix them, or import the other {imported} with --keep-going.",
+            bad=output.pluralize(report.bad, "invalid row"),
+            imported=output.pluralize(report.imported, "product"),
         )
     if not as_json:
         verb = "would be imported" if dry_run else "imported"
@@ -185,7 +190,7 @@ def _print_report(
                 f"{output.pluralize(response['unknown'], 'quantity', 'quantities')} skipped: unknown SKU."
             )
         if imported:
-            output.print_publishing_status(response)
+            output.legacy_print_publishing_status(response)
 
 
 _CHANGE_LABELS = {"new": "new", "changed": "changed", "missing": "not in the file"}

@@ -93,7 +93,7 @@ def _parse_since(text: str | None) -> Json:
         try:
             return {"since_ms": int(datetime.strptime(text, "%Y-%m-%d").replace(tzinfo=UTC).timestamp()) * 1_000}
         except (ValueError, OverflowError) as error:
-            raise InvalidInputError(f"'{text}' is not a valid date: use the format 2027-03-01.") from error
+            raise InvalidInputError("'{text}' is not a valid date: use the format 2027-03-01.", text=text) from error
     return {"since_ms": int(time.time() * 1_000) - governance_parsing.parse_duration(text)}
 
 

@@ -251,7 +251,9 @@ def confirm_quote(state: CliContext, name: str, *, way: str, reference: str | No
     shipping_methods = [entry["name"] for entry in (details["quote"] or {"delivery": []})["delivery"]]
     if way and way not in shipping_methods:
         raise InvalidInputError(
-            f"'{way}' is not an available shipping method: {', '.join(shipping_methods) or 'there is no offer yet'}."
+            "'{way}' is not an available shipping method: {shipping_methods}.",
+            way=way,
+            shipping_methods=", ".join(shipping_methods) or "there is no offer yet",
         )
     fields = {"delivery": shipping_methods.index(way) if way else 0} | ({"reference": reference} if reference else {})
     print_event_result(

@@ -371,7 +371,9 @@ def _resolve_lines(
         parse_sku_quantity, requested or [line["sku"] for line in order_lines if line[quantity_key]]
     ):
         if sku not in by_sku:
-            raise InvalidInputError(f"'{sku}' is not in this order. Its SKUs are: {', '.join(by_sku)}.")
+            raise InvalidInputError(
+                "'{sku}' is not in this order. Its SKUs are: {by_sku}.", sku=sku, by_sku=", ".join(by_sku)
+            )
         yield [by_sku[sku]["line"], by_sku[sku][quantity_key] if quantity is None else quantity]
 
 
@@ -389,7 +391,7 @@ def parse_amount_option(text: str, currency: str) -> int:
     try:
         return parse_amount(text, currency)
     except ParseError as error:
-        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
 
 
 def print_event_result(response: dict[str, Any], event_kind: str, *, as_json: bool) -> None:

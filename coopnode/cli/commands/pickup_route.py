@@ -60,7 +60,7 @@ def set_pickup_route(
         try:
             fields[f"{field}_minor"] = parse_price(text, fields["currency"])
         except ParseError as error:
-            raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+            raise InvalidInputError("{reason:sentence}", reason=error) from error
     if within_km is not None:
         fields["within_m"] = round(within_km * THOUSAND)
     if max_kg is not None:
@@ -68,7 +68,7 @@ def set_pickup_route(
     if tax is not None:
         fields["tax_bp"] = round(tax * 100)
     response = state.call("pickup_route.set", name=name, data=fields)
-    output.print_published(
+    output.legacy_print_published(
         response, f"Saved pickup route '{name}'. It is offered to buyers when it saves them money.", as_json=as_json
     )
 
@@ -89,7 +89,7 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
         )
     else:
         output.print_line("No pickup routes yet. Add one with `coopnode pickup-route set`.")
-    output.print_publishing_status(response)
+    output.legacy_print_publishing_status(response)
 
 
 @pickup_route.command("remove")
@@ -100,7 +100,7 @@ def list_pickup_routes(state: CliContext, *, as_json: bool) -> None:
 def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a pickup route."""
     response = state.call("pickup_route.remove", name=name)
-    output.print_published(response, f"Removed '{name}'.", as_json=as_json)
+    output.legacy_print_published(response, f"Removed '{name}'.", as_json=as_json)
 
 
 def _format_row(route: dict[str, Any]) -> tuple[str, ...]:

@@ -19,7 +19,7 @@ sheet_option = click.option(
 def check_sheet_path(file: Path | None) -> None:
     """Raise InvalidInputError if the sheet could not be written. Call before generating the key."""
     if file is not None and (file.exists() or not file.absolute().parent.is_dir()):
-        raise InvalidInputError(f"{file} already exists or its directory is missing. Choose another path.")
+        raise InvalidInputError("{file} already exists or its directory is missing. Choose another path.", file=file)
 
 
 def write_recovery_sheet(file: Path, details: dict[str, Any]) -> None:

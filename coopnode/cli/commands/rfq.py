@@ -40,7 +40,7 @@ def rfq() -> None:
 def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: bool, **fields: Any) -> None:
     """Post a public request, written like a shopping list line."""
     response = state.call("rfq.add", what=what, kind=kind or "", **fields)
-    output.print_published(response, f"Posted request: {response['title']}", as_json=as_json)
+    output.legacy_print_published(response, f"Posted request: {response['title']}", as_json=as_json)
 
 
 @rfq.command("remove")
@@ -51,7 +51,7 @@ def add_request(state: CliContext, /, what: str, kind: str | None, *, as_json: b
 def remove_request(state: CliContext, what: str, *, as_json: bool) -> None:
     """Withdraw a request."""
     response = state.call("rfq.remove", what=what)
-    output.print_published(response, f"Withdrew request: {what}", as_json=as_json)
+    output.legacy_print_published(response, f"Withdrew request: {what}", as_json=as_json)
 
 
 @rfq.command("list")

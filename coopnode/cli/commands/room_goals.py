@@ -165,11 +165,13 @@ def _read_table(file: Path) -> str:
     with click.open_file(str(file), "rb") as stream:
         data: bytes = stream.read(MAX_TABLE_BYTES + 1)
     if len(data) > MAX_TABLE_BYTES:
-        raise InvalidInputError(f"{file} is too large for a scenario table.")
+        raise InvalidInputError("{file} is too large for a scenario table.", file=file)
     try:
         return data.decode("utf-8-sig")
     except UnicodeDecodeError:
-        raise InvalidInputError(f"{file} is not UTF-8 text. Expected lines such as 'panels = 20 | 25 | 30'.") from None
+        raise InvalidInputError(
+            "{file} is not UTF-8 text. Expected lines such as 'panels = 20 | 25 | 30'.", file=file
+        ) from None
 
 
 @click.command("choose")

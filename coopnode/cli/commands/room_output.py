@@ -195,7 +195,8 @@ class RoomPrinter:
         if len(scenarios) > 1:
             names = dict.fromkeys(row["name"] for item in scenarios for row in item["rows"])
             likely_values = [
-                {row["name"]: "?" if row["trouble"] else row["likely"] for row in item["rows"]} for item in scenarios
+                {row["name"]: "?" if row["error_message"] else row["likely"] for row in item["rows"]}
+                for item in scenarios
             ]
             output.print_line("Comparison of likely values:")
             rows = [(name, *(item.get(name) for item in likely_values)) for name in names]
@@ -344,7 +345,7 @@ def print_scenario(scenario: Json) -> None:
             row["low"],
             row["likely"],
             row["high"],
-            row["trouble"] or (row["said"] if row["is_formula"] else ""),
+            row["error_message"] or (row["said"] if row["is_formula"] else ""),
         )
         for row in scenario["rows"]
     ]

@@ -46,7 +46,7 @@ def run(state: CliContext, host: str | None, port: int | None, *, with_stdin: bo
     logging.configure_logging(config.log_format, "debug" if verbose else config.log_level)
     client = connect(state.data_dir, lambda: get_key_passphrase(state.data_dir))
     if not isinstance(client, LocalRpcClient):
-        raise NodeError(f"The node in {state.data_dir.path} is already running. See `coopnode status`.")
+        raise NodeError("The node in {path} is already running. See `coopnode status`.", path=state.data_dir.path)
     context = client.context
     context.config = replace(
         context.config, host=host or context.config.host, port=context.config.port if port is None else port
@@ -90,7 +90,7 @@ def stop(state: CliContext, *, as_json: bool) -> None:
     state.data_dir.check_exists()
     client = SocketRpcClient.find(state.data_dir)
     if client is None:
-        raise NodeError(f"No node is running in {state.data_dir.path}.")
+        raise NodeError("No node is running in {path}.", path=state.data_dir.path)
     client.call("stop")
     wait_until_unlocked(state.data_dir)
     if as_json:
@@ -113,7 +113,7 @@ def restart(state: CliContext, *, as_json: bool) -> None:
     state.data_dir.check_exists()
     client = SocketRpcClient.find(state.data_dir)
     if client is None:
-        raise NodeError(f"No node is running in {state.data_dir.path}. Start it: `coopnode run`.")
+        raise NodeError("No node is running in {path}. Start it: `coopnode run`.", path=state.data_dir.path)
     config.load_config(state.data_dir.config)  # report invalid settings while the node is still running
     previous_mtime_ns = state.data_dir.runtime_file.stat().st_mtime_ns
     client.call("restart")

@@ -69,7 +69,9 @@ class SystemdUnit:
         except FileNotFoundError:
             return False
         if not text.startswith(UNIT_HEADER):
-            raise NodeError(f"{self.path} was not written by `coopnode service`. Choose another name with --name.")
+            raise NodeError(
+                "{path} was not written by `coopnode service`. Choose another name with --name.", path=self.path
+            )
         return True
 
 
@@ -151,7 +153,7 @@ def install(
 def remove(place: SystemdUnit) -> None:
     """Stop and remove the service, keeping data and account."""
     if not place.is_installed():
-        raise NodeError(f"There is no service '{place.name}' ({place.path}).")
+        raise NodeError("There is no service '{name}' ({path}).", name=place.name, path=place.path)
     if SYSTEMD_RUNTIME_DIR.is_dir():
         _run_command(place.build_command("disable", "--now", place.name))
     place.path.unlink()
@@ -219,7 +221,8 @@ def _check_installable(unit: SystemdUnit, data_dir: DataDirectory, definition: S
         line = f"@reboot {shlex.join([*definition.program, '--home', str(definition.home), 'run'])}"
         raise NodeError(
             "This machine does not use systemd, so nothing was changed. Start the node with your init system, "
-            f"or add this line with `crontab -e`: {line}"
+            "or add this line with `crontab -e`: {line}",
+            line=line,
         )
     unit.is_installed()
     if data_dir.exists() and definition.passphrase_file is None and keystore.is_encrypted(data_dir.keys):
@@ -229,8 +232,10 @@ def _check_installable(unit: SystemdUnit, data_dir: DataDirectory, definition: S
     private_dir = _find_private_parent(Path(definition.program[0])) if definition.account == DEFAULT_ACCOUNT else None
     if private_dir is not None:
         raise NodeError(
-            f"coopnode is installed in {private_dir}, which the account '{DEFAULT_ACCOUNT}' cannot access. "
-            "Install it system-wide, for example in /opt/coopnode, or use --as."
+            "coopnode is installed in {private_dir}, which the account '{default_account}' cannot access. "
+            "Install it system-wide, for example in /opt/coopnode, or use --as.",
+            private_dir=private_dir,
+            default_account=DEFAULT_ACCOUNT,
         )
 
 
@@ -244,7 +249,7 @@ def _get_passwd_entry(account: str) -> pwd.struct_passwd:
     try:
         return pwd.getpwnam(account)
     except KeyError as error:
-        raise NodeError(f"The account '{account}' does not exist.") from error
+        raise NodeError("The account '{account}' does not exist.", account=account) from error
 
 
 def _prepare_account(account: str, data_dir: DataDirectory) -> None:
@@ -264,8 +269,10 @@ def _prepare_account(account: str, data_dir: DataDirectory) -> None:
     owner = data_dir.path.stat().st_uid
     if owner != entry.pw_uid:
         raise NodeError(
-            f"{data_dir.path} is not owned by '{account}'. Run `chown -R {account}: "
-            f"{shlex.quote(str(data_dir.path))}`, or pass its owner with --as."
+            "{path} is not owned by '{account}'. Run `chown -R {account}: {path2}`, or pass its owner with --as.",
+            path=data_dir.path,
+            account=account,
+            path2=shlex.quote(str(data_dir.path)),
         )
 
 
@@ -288,7 +295,7 @@ def _run_command(args: list[str]) -> None:
     try:
         result = subprocess.run(args, capture_output=True, text=True, check=False)  # noqa: S603 - (arguments are not user input)
     except OSError as error:
-        raise NodeError(f"Cannot run `{shlex.join(args)}`: {error.strerror}.") from error
+        raise NodeError("Cannot run `{args}`: {reason}.", args=shlex.join(args), reason=error.strerror) from error
     if result.returncode:
         output = " ".join(result.stderr.split()) or f"exit code {result.returncode}"
-        raise NodeError(f"`{shlex.join(args)}` failed: {output}")
+        raise NodeError("`{args}` failed: {output}", args=shlex.join(args), output=output)

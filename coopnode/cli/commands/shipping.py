@@ -57,7 +57,7 @@ def set_shipping_method(
             try:
                 fields[f"{field}_minor"] = parse_price(text, fields["currency"])
             except ParseError as error:
-                raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+                raise InvalidInputError("{reason:sentence}", reason=error) from error
     if within_km is not None:
         fields["within_m"] = round(within_km * METERS_PER_KM)
     if countries:
@@ -65,7 +65,7 @@ def set_shipping_method(
     if days is not None:
         fields["days"] = _parse_days(days)
     response = state.call("shipping.set", way=name, data=fields)
-    output.print_published(response, f"Saved shipping method '{name}'.", as_json=as_json)
+    output.legacy_print_published(response, f"Saved shipping method '{name}'.", as_json=as_json)
 
 
 @shipping.command("list")
@@ -85,7 +85,7 @@ def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
         )
     else:
         output.print_line("No shipping methods yet. Add one with `coopnode shipping set`.")
-    output.print_publishing_status(response)
+    output.legacy_print_publishing_status(response)
 
 
 @shipping.command("remove")
@@ -96,7 +96,7 @@ def list_shipping_methods(state: CliContext, *, as_json: bool) -> None:
 def remove_shipping_method(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove a shipping method."""
     response = state.call("shipping.remove", way=name)
-    output.print_published(response, f"Removed '{name}'.", as_json=as_json)
+    output.legacy_print_published(response, f"Removed '{name}'.", as_json=as_json)
 
 
 def _format_row(method: dict[str, Any]) -> tuple[str, ...]:
@@ -110,5 +110,5 @@ def _format_row(method: dict[str, Any]) -> tuple[str, ...]:
 def _parse_days(text: str) -> list[int]:
     min_days, _, max_days = text.partition("-")
     if not (min_days.isdigit() and (max_days or min_days).isdigit()):
-        raise InvalidInputError(f"'{text}' is not a valid number of days: use 2 or 1-3.")
+        raise InvalidInputError("'{text}' is not a valid number of days: use 2 or 1-3.", text=text)
     return [int(min_days), int(max_days or min_days)]

@@ -233,14 +233,14 @@ def _load_list_arguments(state: CliContext, file: str) -> dict[str, Any]:
     if file != "-" and not Path(file).exists():
         saved = next((item for item in state.call("shopping_list.show")["lists"] if item["name"] == file), None)
         if saved is None:
-            raise InvalidInputError(f"No file or saved list is named '{file}'.")
+            raise InvalidInputError("No file or saved list is named '{file}'.", file=file)
         return {"text": state.call("shopping_list.show", name=file)["text"]}
     return {"text": _read_list_file(file)}
 
 
 def _read_list_file(file: str) -> str:
     if Path(file).is_dir():
-        raise InvalidInputError(f"{file} is a directory, not a file.")
+        raise InvalidInputError("{file} is a directory, not a file.", file=file)
     data = sys.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
     from coopnode.shopping.models import decode_text_file
 
@@ -258,4 +258,4 @@ def _parse_budget(state: CliContext, text: str) -> int:
             raise ParseError("the budget must be greater than zero: enter an amount or omit --budget")
         return price_minor
     except ParseError as error:
-        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+        raise InvalidInputError("{reason:sentence}", reason=error) from error

@@ -56,7 +56,7 @@ def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
         output.print_line(entry["text"])
     for text in response["notes"]:
         output.print_line(text)
-    output.print_publishing_status(response)
+    output.legacy_print_publishing_status(response)
     if response["votes_waiting"]:
         output.print_line(
             f"Awaiting your ballot: {output.pluralize(response['votes_waiting'], 'vote')}; see `coopnode vote list`."
@@ -160,4 +160,4 @@ def _print_publish_result(response: dict[str, Any], message: str, *, as_json: bo
         return
     if response["publishing"] == "ready":
         output.print_line(message)
-    output.print_publishing_status(response)
+    output.legacy_print_publishing_status(response)

@@ -65,7 +65,7 @@ def open_storefront(
         output.print_json(response)
     else:
         output.print_line(f"'{name}' is available on your node at /shop/{response['key']}.")
-        output.print_publishing_status(response)
+        output.legacy_print_publishing_status(response)
 
 
 @storefront.command("list")
@@ -355,7 +355,7 @@ def _print_result(response: dict[str, Any], message: str, *, as_json: bool) -> N
         return
     output.print_line(message)
     if "publishing" in response:
-        output.print_publishing_status(response)
+        output.legacy_print_publishing_status(response)
 
 
 def _format_price(entry: dict[str, Any]) -> str:

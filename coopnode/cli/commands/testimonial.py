@@ -53,7 +53,7 @@ def list_testimonials(state: CliContext, member: str, *, as_json: bool) -> None:
 def publish_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     """Publish a testimonial. KEY is a key or prefix from `list`."""
     response = state.call("testimonial.publish", key=key)
-    output.print_published(
+    output.legacy_print_published(
         response,
         f"Published the testimonial from {response['reference']['buyer_name']}: "
         f"{_format_summary(response['reference'])}",
@@ -72,7 +72,7 @@ def hide_testimonial(state: CliContext, key: str, *, as_json: bool) -> None:
     You can publish it again as long as you have its room.
     """
     response = state.call("testimonial.hide", key=key)
-    output.print_published(response, f"Testimonial {response['key']} is now hidden.", as_json=as_json)
+    output.legacy_print_published(response, f"Testimonial {response['key']} is now hidden.", as_json=as_json)
 
 
 @click.command("testimonial")

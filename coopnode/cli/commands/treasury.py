@@ -87,7 +87,7 @@ def record_entry(state: CliContext, /, what: str, amount: str, *, as_json: bool,
     """Record a journal entry (treasurer only)."""
     fields = {name: text for name, text in typed.items() if text}
     response = state.call("treasury.book", what=what, amount=amount, **fields)
-    output.print_published(response, "Recorded. The entry is visible to all members.", as_json=as_json)
+    output.legacy_print_published(response, "Recorded. The entry is visible to all members.", as_json=as_json)
 
 
 @treasury.command("statement")
@@ -155,7 +155,7 @@ def _print_statement(statement: dict[str, Any]) -> None:
 def mark_statement_paid(state: CliContext, member: str, period: str, *, currency: str, as_json: bool) -> None:
     """Mark MEMBER's statement as fully paid (treasurer only)."""
     response = state.call("treasury.settle", member=member, period=period, currency=currency)
-    output.print_published(
+    output.legacy_print_published(
         response, f"Recorded: {response['settled']}. The entry is visible to all members.", as_json=as_json
     )
 
@@ -173,7 +173,7 @@ def report_node_cost(state: CliContext, amount: str, *, currency: str, text: str
     message = "Saved. Only members can see it."
     if not amount.strip("0., "):
         message = "Your cost report was removed."
-    output.print_published(response, message, as_json=as_json)
+    output.legacy_print_published(response, message, as_json=as_json)
 
 
 @treasury.command("export")

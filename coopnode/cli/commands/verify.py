@@ -281,7 +281,7 @@ def _parse_hex(text: str, length: int, label: str) -> bytes:
     except ValueError:
         data = b""
     if len(data) != length:
-        raise InvalidInputError(f"{label} must have {2 * length} hex digits.")
+        raise InvalidInputError("{label} must have {value} hex digits.", label=label, value=2 * length)
     return data
 
 
@@ -323,7 +323,9 @@ def _fetch_proof(url: str, path: str) -> bytes:
             response = connection.getresponse()
             data: bytes = response.read(MAX_MESSAGE_BYTES + 1)
     except (OSError, http.client.HTTPException, ValueError) as error:
-        raise NodeError(f"Cannot fetch a proof from {url}: {error or type(error).__name__}.") from error
+        raise NodeError(
+            "Cannot fetch a proof from {url}: {reason}.", url=url, reason=error or type(error).__name__
+        ) from error
     if response.status != 200:
-        raise NodeError(f"Cannot fetch a proof from {url}: HTTP status {response.status}.")
+        raise NodeError("Cannot fetch a proof from {url}: HTTP status {state}.", url=url, state=response.status)
     return data

@@ -139,7 +139,7 @@ def _build_effect(options: Json) -> Json:
     for kind, names in DEPENDENT_OPTIONS.items():
         for name in names:
             if options[name] and effect["what"] != kind:
-                raise InvalidInputError(f"--{name.strip('_').removesuffix('s')} requires --{kind}.")
+                raise InvalidInputError("--{s} requires --{kind}.", s=name.strip("_").removesuffix("s"), kind=kind)
     return effect
 
 
@@ -205,13 +205,15 @@ def _build_spend_effect(money: tuple[str, str], recipient: str | None) -> Json:
 
     amount, currency = money
     if len(currency) != 3 or not currency.isascii() or not currency.isalpha():
-        raise InvalidInputError(f"'{currency}' is not a three-letter currency code. Example: --spend 500.00 EUR.")
+        raise InvalidInputError(
+            "'{currency}' is not a three-letter currency code. Example: --spend 500.00 EUR.", currency=currency
+        )
     if recipient is None:
         raise InvalidInputError("--spend requires a recipient or purpose, such as --to 'Valley Garage'.")
     try:
         amount_minor = parse_price(amount, currency.upper())
     except ParseError as error:
-        raise InvalidInputError(f"Invalid amount: {error}.") from error
+        raise InvalidInputError("Invalid amount: {reason}.", reason=error) from error
     return {"what": "spend", "amount_minor": amount_minor, "currency": currency.upper(), "to": recipient}
 
 

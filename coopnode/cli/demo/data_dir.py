@@ -37,7 +37,7 @@ def acquire_demo_dir(path: Path) -> DirectoryLock:
     Raises NodeError if the directory contains something other than a demo.
     """
     if path.exists() and not (path / MARKER_NAME).exists() and (not path.is_dir() or any(path.iterdir())):
-        raise NodeError(f"{path} is not a demo directory. Choose another one with --dir.")
+        raise NodeError("{path} is not a demo directory. Choose another one with --dir.", path=path)
     path.mkdir(parents=True, exist_ok=True, mode=0o700)
     deadline = time.monotonic() + TAKEOVER_TIMEOUT_S
     lock = _acquire_marker_lock(path, deadline)

@@ -105,7 +105,7 @@ def get_stock_files(shop: DemoShop) -> list[Path]:
     """Return the files that a shop imports. Raises NodeError if its main file is missing."""
     main_file = _get_examples_dir() / shop.stock_file
     if not main_file.is_file():
-        raise NodeError(f"The example inventory {main_file} is missing. Reinstall coopnode.")
+        raise NodeError("The example inventory {main_file} is missing. Reinstall coopnode.", main_file=main_file)
     extra_files = (
         [] if shop.extra_stock_file is None else [REPO_ROOT.parent / "shared" / "data" / shop.extra_stock_file]
     )

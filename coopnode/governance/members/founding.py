@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.governance.alerts import get_alerts, get_term_end_warning
 from coopnode.governance.views import GovernanceView
 from coopnode.p2p.address_policy import AddressKind, classify_url
@@ -26,7 +26,11 @@ def create_coop(
     """Create a co-op with this member as its founder."""
     template = CHARTER_PRESETS.get(charter)
     if template is None:
-        raise InvalidInputError(f"Unknown charter '{charter}'. Choose one of: {', '.join(CHARTER_PRESETS)}.")
+        raise InvalidInputError(
+            "Unknown charter '{charter}'. Choose one of: {charter_presets}.",
+            charter=charter,
+            charter_presets=", ".join(CHARTER_PRESETS),
+        )
     post_commit = context.create_coop(tx, name, template)
     membership = context.require_membership()
     post_commit.roster_changed = True
@@ -42,7 +46,7 @@ def create_invitation(
 ) -> tuple[Json, PostCommit]:
     """Create an invitation."""
     if not 1 <= days <= MAX_INVITATION_DAYS:
-        raise InvalidInputError(f"An invitation must be valid for 1 to {MAX_INVITATION_DAYS} days.")
+        raise InvalidInputError("An invitation must be valid for 1 to {limit} days.", limit=MAX_INVITATION_DAYS)
     if not 1 <= uses <= 100:
         raise InvalidInputError("An invitation must allow 1 to 100 uses.")
     urls = endpoints or get_own_endpoints(context)
@@ -106,7 +110,7 @@ def show_status(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit
             *_membership_notes(context),
         ],
         "faults": publication_status.list_author_faults(tx, catalog),
-        **publication_status.get_publication_status(tx, context),
+        **publication_status.legacy_publication_status(tx, context),
     }, PostCommit()
 
 
@@ -126,7 +130,7 @@ def override_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, Po
     context.require_membership()
     context.publisher.force_ready(tx, context.membership)
     post_commit = context.process_pending(tx)
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def take_over_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
@@ -135,7 +139,7 @@ def take_over_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, P
     context.publisher.take_over(tx, context.membership)
     post_commit = context.process_pending(tx)
     post_commit.heads.extend(context.publisher.recovery_targets.values())
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def get_own_endpoints(context: NodeContext) -> list[str]:
@@ -157,10 +161,10 @@ def get_own_endpoints(context: NodeContext) -> list[str]:
 
 
 OPERATIONS = (
-    RpcOperation("coop.found", create_coop),
-    RpcOperation("coop.invite", create_invitation),
-    RpcOperation("coop.show", show_coop, is_read_only=True),
-    RpcOperation("status", show_status, is_read_only=True),
-    RpcOperation("publish.override", override_publishing),
-    RpcOperation("takeover", take_over_publishing),
+    LegacyOperation("coop.found", create_coop),
+    LegacyOperation("coop.invite", create_invitation),
+    LegacyOperation("coop.show", show_coop, is_read_only=True),
+    LegacyOperation("status", show_status, is_read_only=True),
+    LegacyOperation("publish.override", override_publishing),
+    LegacyOperation("takeover", take_over_publishing),
 )

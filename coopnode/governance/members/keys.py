@@ -11,7 +11,7 @@ from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.governance import labels as governance_labels
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
@@ -170,7 +170,7 @@ def recover_keys(
     entry, identity = members[member_id], membership.get_identity(member_id)
     name = member_names.get(member_id, member_id.hex())
     if not entry.is_current:
-        raise NotFoundError(f"{name} is no longer a member of the co-op. Join as a new member.")
+        raise NotFoundError("{name} is no longer a member of the co-op. Join as a new member.", name=name)
     assert identity is not None, "the chain includes the identity of every member on the roster"
     if keystore.is_encrypted(context.data_dir.keys):
         keystore.load_keys(context.data_dir.keys, passphrase)
@@ -214,8 +214,8 @@ def _statement_chain(identity: MemberIdentity, last_id: bytes) -> list[IdentityS
 
 
 OPERATIONS = (
-    RpcOperation("key.rotate", rotate_keys),
-    RpcOperation("key.protect", set_key_passphrase),
-    RpcOperation("key.paper", verify_recovery_key, is_read_only=True),
-    RpcOperation("key.show", show_key, is_read_only=True),
+    LegacyOperation("key.rotate", rotate_keys),
+    LegacyOperation("key.protect", set_key_passphrase),
+    LegacyOperation("key.paper", verify_recovery_key, is_read_only=True),
+    LegacyOperation("key.show", show_key, is_read_only=True),
 )

@@ -8,7 +8,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.governance import audit, minutes, parameter_history, proposal_builder
 from coopnode.governance import service as governance_service
 from coopnode.governance.labels import PhraseRenderer
@@ -94,7 +94,9 @@ def read_minutes(
     if page is not None:
         blocks = [block for block in blocks if block.slot == page]
         if not blocks:
-            raise NotFoundError(f"Block {page} does not exist. Run `coopnode minutes` to see the latest blocks.")
+            raise NotFoundError(
+                "Block {page} does not exist. Run `coopnode minutes` to see the latest blocks.", page=page
+            )
     matching = [block for block in blocks if block.slot >= since and block.time_ms >= since_ms]
     latest = matching[-max(1, min(limit, MAX_BLOCKS)) :]
     return {
@@ -119,7 +121,11 @@ def attest_member(
     criteria = parameters.get_criteria(context.require_membership().roster.policy)
     if criterion not in criteria:
         criterion_names = ", ".join(criteria) or "none"
-        raise InvalidInputError(f"Unknown criterion '{criterion}'. Adopted criteria: {criterion_names}.")
+        raise InvalidInputError(
+            "Unknown criterion '{criterion}'. Adopted criteria: {criterion_names}.",
+            criterion=criterion,
+            criterion_names=criterion_names,
+        )
     subject_id = proposal_builder.resolve_member_or_applicant(tx, context, member)
     if subject_id == context.member_id:
         raise InvalidInputError("You cannot attest for yourself. Ask another member.")
@@ -165,14 +171,14 @@ def call_reconvene(tx: Transaction, context: NodeContext) -> tuple[Json, PostCom
 
 
 OPERATIONS = (
-    RpcOperation("coop.policy", show_policy, is_read_only=True),
-    RpcOperation("coop.roster", show_roster, is_read_only=True),
-    RpcOperation("coop.tellers", show_tellers, is_read_only=True),
-    RpcOperation("coop.applications", list_applications, is_read_only=True),
-    RpcOperation("minutes.read", read_minutes, is_read_only=True),
-    RpcOperation("minutes.verify", verify_minutes, is_read_only=True),
-    RpcOperation("coop.vouch", attest_member),
-    RpcOperation("coop.leave", leave_coop),
-    RpcOperation("coop.wake", reactivate_membership),
-    RpcOperation("coop.reconvene", call_reconvene),
+    LegacyOperation("coop.policy", show_policy, is_read_only=True),
+    LegacyOperation("coop.roster", show_roster, is_read_only=True),
+    LegacyOperation("coop.tellers", show_tellers, is_read_only=True),
+    LegacyOperation("coop.applications", list_applications, is_read_only=True),
+    LegacyOperation("minutes.read", read_minutes, is_read_only=True),
+    LegacyOperation("minutes.verify", verify_minutes, is_read_only=True),
+    LegacyOperation("coop.vouch", attest_member),
+    LegacyOperation("coop.leave", leave_coop),
+    LegacyOperation("coop.wake", reactivate_membership),
+    LegacyOperation("coop.reconvene", call_reconvene),
 )

@@ -10,7 +10,7 @@ from coopnode.common.errors import NodeError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -41,7 +41,11 @@ def export_inventory(
         finally:
             partial_file.unlink(missing_ok=True)
     except OSError as error:
-        raise NodeError(f"Cannot write {target}: {error.strerror}. Choose a file in a writable directory.") from error
+        raise NodeError(
+            "Cannot write {target}: {reason}. Choose a file in a writable directory.",
+            target=target,
+            reason=error.strerror,
+        ) from error
     return {"file": str(target), "format": export_format.name, "articles": len(listings)}, PostCommit()
 
 
@@ -93,4 +97,4 @@ def get_seller_info(tx: Transaction, context: NodeContext) -> ExportSeller:
     return ExportSeller(context.config.name, context.member_id.hex(), url, context.env.now_ms())
 
 
-OPERATIONS = (RpcOperation("stock.export", export_inventory, is_read_only=True),)
+OPERATIONS = (LegacyOperation("stock.export", export_inventory, is_read_only=True),)

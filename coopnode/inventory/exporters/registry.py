@@ -61,7 +61,8 @@ def select_export_format(name: str, file: PurePath) -> ExportFormat:
     if export_format is None:
         choices = ", ".join(f"{candidate.name} ({candidate.extension})" for candidate in FORMATS.values())
         raise InvalidInputError(
-            f"Cannot determine the export format for {file.name}. Specify a format or use its file extension: "
-            f"{choices}."
+            "Cannot determine the export format for {name}. Specify a format or use its file extension: {choices}.",
+            name=file.name,
+            choices=choices,
         )
     return export_format

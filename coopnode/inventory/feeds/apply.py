@@ -97,7 +97,7 @@ def plan_feed_run(
         bad=report.bad,
         skipped=report.skipped,
         is_part=is_incremental,
-        trouble=hold_reason or warning,
+        error_message=hold_reason or warning,
         bad_rows=report.bad_rows,
         differences=summary["differences"],
     )

@@ -26,7 +26,9 @@ def find_source_file(feed: FeedConfig) -> Path:
         candidates = [candidate for candidate in path.iterdir() if _is_candidate(candidate)]
         return max(candidates, key=lambda candidate: (candidate.stat().st_mtime_ns, candidate.name))
     except (OSError, ValueError) as error:
-        raise NodeError(f"No file found in {path}. Check that the program that writes it is still running.") from error
+        raise NodeError(
+            "No file found in {path}. Check that the program that writes it is still running.", path=path
+        ) from error
 
 
 def get_fingerprint(feed: FeedConfig) -> str:

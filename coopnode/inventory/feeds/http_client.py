@@ -188,7 +188,7 @@ def _without_query(url: str, query: str) -> str:
 def _check_size(size: int, max_bytes: int) -> None:
     if size > max_bytes:
         raise FeedSourceError(
-            f"The source sent more than {max_bytes // MIB} MiB in one response. Check the source system."
+            "The source sent more than {limit} MiB in one response. Check the source system.", limit=max_bytes // MIB
         )
 
 

@@ -90,7 +90,7 @@ def build_feed_config(
     """Validate user input and return a feed configuration. Raises InvalidInputError."""
     if not _NAME.fullmatch(name):
         raise InvalidInputError(
-            f"'{name[:60]}' is not a valid feed name: use up to 40 characters from a-z, 0-9 and '-'."
+            "'{name}' is not a valid feed name: use up to 40 characters from a-z, 0-9 and '-'.", name=name[:60]
         )
     feed_kind = _resolve_kind(kind, address)
     if feed_kind in LOCAL_KINDS and not near:
@@ -98,15 +98,19 @@ def build_feed_config(
     interval_s = DEFAULT_INTERVAL_S[feed_kind] if every_s is None else every_s
     if not MIN_INTERVAL_S[feed_kind] <= interval_s <= MAX_INTERVAL_S:
         raise InvalidInputError(
-            f"The interval for this kind of feed must be {MIN_INTERVAL_S[feed_kind]} to {MAX_INTERVAL_S} "
-            f"seconds, not {interval_s}."
+            "The interval for this kind of feed must be {minimum} to {limit} seconds, not {interval_s}.",
+            minimum=MIN_INTERVAL_S[feed_kind],
+            limit=MAX_INTERVAL_S,
+            interval_s=interval_s,
         )
     if missing not in set(MissingProductPolicy):
         raise InvalidInputError(
-            f"The action for missing products must be one of {', '.join(MissingProductPolicy)}, not '{missing[:40]}'."
+            "The action for missing products must be one of {missingproductpolicy}, not '{missing}'.",
+            missingproductpolicy=", ".join(MissingProductPolicy),
+            missing=missing[:40],
         )
     if currency and not re.fullmatch("[A-Z]{3}", currency):
-        raise InvalidInputError(f"'{currency[:40]}' is not a currency code such as EUR.")
+        raise InvalidInputError("'{currency}' is not a currency code such as EUR.", currency=currency[:40])
     return FeedConfig(
         name,
         feed_kind,
@@ -123,7 +127,9 @@ def build_feed_config(
 def _resolve_kind(kind: str, address: str) -> FeedKind:
     if kind:
         if kind not in set(FeedKind):
-            raise InvalidInputError(f"Unknown feed kind '{kind[:40]}'. Choose one of: {', '.join(FeedKind)}.")
+            raise InvalidInputError(
+                "Unknown feed kind '{kind}'. Choose one of: {feedkind}.", kind=kind[:40], feedkind=", ".join(FeedKind)
+            )
         return FeedKind(kind)
     if address.startswith(("http://", "https://")):
         return FeedKind.URL
@@ -134,7 +140,9 @@ def _validate_address(kind: FeedKind, address: str) -> str:
     if kind in LOCAL_KINDS:
         path = Path(address)
         if not path.is_absolute():
-            raise InvalidInputError(f"Use an absolute path for {address[:200]}: the node may run in another directory.")
+            raise InvalidInputError(
+                "Use an absolute path for {address}: the node may run in another directory.", address=address[:200]
+            )
         return str(path)
     try:
         parts = urlsplit(address)

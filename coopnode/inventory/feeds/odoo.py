@@ -310,4 +310,4 @@ def _format_decimal(value: Any) -> str:
     try:
         return f"{Decimal(str(value)).normalize():f}"
     except InvalidOperation as error:
-        raise ParseError(f"'{str(value)[:40]}' is not a number") from error
+        raise ParseError("'{value}' is not a number", value=str(value)[:40]) from error

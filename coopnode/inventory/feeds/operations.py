@@ -10,7 +10,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.inventory.exporters.operations import get_seller_info
 from coopnode.inventory.feeds import credentials, models, webhooks
 from coopnode.inventory.feeds.credentials import FeedSecrets
@@ -42,9 +42,11 @@ def add_feed(
         raise InvalidInputError("Enter the URL of the shop or file, such as https://shop.example.")
     existing = tx.feeds.get(name)
     if existing is not None and not replaces:
-        raise InvalidInputError(f"Feed '{name}' already exists. Choose another name, or update it with --replace.")
+        raise InvalidInputError(
+            "Feed '{name}' already exists. Choose another name, or update it with --replace.", name=name
+        )
     if existing is None and len(tx.feeds.list_all()) >= MAX_FEEDS:
-        raise InvalidInputError(f"A node can have at most {MAX_FEEDS} feeds.")
+        raise InvalidInputError("A node can have at most {limit} feeds.", limit=MAX_FEEDS)
     ciphertext = credentials.encrypt_secrets(context, config, FeedSecrets(secret, query))
     if (
         ciphertext is None
@@ -104,14 +106,14 @@ def _serialize_sale(sale: FeedSaleRow) -> Json:
         "updated_at_ms": sale.sold_at_ms,
         "stands": sale.status,
         "left": sale.remaining_stock or None,
-        "trouble": sale.last_error,
+        "error_message": sale.last_error,
     }
 
 
 def _require_feed(tx: Transaction, name: str) -> FeedRow:
     row = tx.feeds.get(name)
     if row is None:
-        raise NotFoundError(f"Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.")
+        raise NotFoundError("Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.", name=name)
     return row
 
 
@@ -128,7 +130,7 @@ def _serialize_feed(tx: Transaction, row: FeedRow) -> Json:
         "has_credentials": row.secret is not None,
         "paused": row.paused,
         "asks": row.pending_confirmation is not None,
-        "trouble": row.last_error,
+        "error_message": row.last_error,
         "failures": row.failures,
         "next_ms": row.next_run_ms,
         "articles": tx.feeds.count_owned_records(row.name, LISTING),
@@ -137,10 +139,10 @@ def _serialize_feed(tx: Transaction, row: FeedRow) -> Json:
 
 
 OPERATIONS = (
-    RpcOperation("feed.add", add_feed),
-    RpcOperation("feed.list", list_feeds, is_read_only=True),
-    RpcOperation("feed.log", show_feed_log, is_read_only=True),
-    RpcOperation("feed.push", show_feed_webhook, is_read_only=True),
-    RpcOperation("feed.pause", pause_feed),
-    RpcOperation("feed.remove", remove_feed),
+    LegacyOperation("feed.add", add_feed),
+    LegacyOperation("feed.list", list_feeds, is_read_only=True),
+    LegacyOperation("feed.log", show_feed_log, is_read_only=True),
+    LegacyOperation("feed.push", show_feed_webhook, is_read_only=True),
+    LegacyOperation("feed.pause", pause_feed),
+    LegacyOperation("feed.remove", remove_feed),
 )

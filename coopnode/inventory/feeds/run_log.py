@@ -56,7 +56,7 @@ class FeedRunResult:
     """Whether the sync was incremental."""
     others: int = 0
     """Records skipped because another feed owns them."""
-    trouble: str = ""
+    error_message: str = ""
     """The error or warning shown to the seller."""
     bad_rows: list[str] = field(default_factory=list)
     differences: list[dict[str, Any]] = field(default_factory=list)

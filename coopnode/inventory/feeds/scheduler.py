@@ -180,7 +180,9 @@ class FeedScheduler:
         async with self._feed_locks[name]:
             row = await self._host.read(lambda tx: tx.feeds.get(name))
             if row is None:
-                raise NotFoundError(f"Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.")
+                raise NotFoundError(
+                    "Feed '{name}' does not exist. Run `coopnode feed list` to see your feeds.", name=name
+                )
             accepted = (
                 FeedImpact(**json.loads(row.pending_confirmation)) if accept and row.pending_confirmation else None
             )
@@ -194,7 +196,7 @@ class FeedScheduler:
                 return run  # the feed stays due
             except (NodeError, UnreadableFileError) as error:
                 # Safe to store: these messages never contain the shop's response or URL.
-                run = replace(run, outcome=FeedRunStatus.FAILED, trouble=str(error))
+                run = replace(run, outcome=FeedRunStatus.FAILED, error_message=str(error))
                 if models.parse_feed_config(row.settings).kind not in FILE_KINDS:
                     row = replace(row, source_version="")  # the shop's state is unknown, so do a full sync next time
             run = replace(run, took_ms=self._host.context.env.now_ms() - started_ms)
@@ -217,7 +219,7 @@ class FeedScheduler:
             fetched = await fetch_source(self._client, config, secrets, checkpoint, Path(directory), now_ms, currency)
             if fetched is None:  # unchanged, so any pending confirmation still applies
                 return replace(
-                    run, outcome=FeedRunStatus.NEEDS_CONFIRMATION, trouble=row.last_error
+                    run, outcome=FeedRunStatus.NEEDS_CONFIRMATION, error_message=row.last_error
                 ) if row.pending_confirmation else run, row
             async with self._apply_lock:
                 with import_pipeline.acquire_import_lock(context.data_dir):
@@ -305,9 +307,12 @@ def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
     next_ms = finished_ms + wait_s * 1_000 if failures or config.kind not in LOCAL_KINDS else 0
     last = next(iter(tx.feeds.list_runs(row.name, 1)), "{}")
     previous = json.loads(last)
-    is_repeat = run.outcome is not FeedRunStatus.PUBLISHED and (previous.get("outcome"), previous.get("trouble")) == (
+    is_repeat = run.outcome is not FeedRunStatus.PUBLISHED and (
+        previous.get("outcome"),
+        previous.get("error_message"),
+    ) == (
         run.outcome,
-        run.trouble,
+        run.error_message,
     )
     tx.feeds.save(
         replace(
@@ -316,7 +321,7 @@ def _record_run(tx: Transaction, row: FeedRow, run: FeedRunResult) -> None:
             pending_confirmation=row.pending_confirmation,
             failures=failures,
             next_run_ms=next_ms,
-            last_error=run.trouble,
+            last_error=run.error_message,
         )
     )
     tx.feeds.add_run(row.name, run.began_ms, run.to_log_entry(), replaces_last=is_repeat)

@@ -207,7 +207,9 @@ class ShopifyConnector:
             if _location_name(candidate, main_location_id) == location:
                 level: Json = candidate
                 return level
-        raise FeedSourceError(f"The shop does not stock this product at location '{location or 'main'}'.")
+        raise FeedSourceError(
+            "The shop does not stock this product at location '{location}'.", location=location or "main"
+        )
 
     def _get_access_token(self) -> Generator[ConnectorStep, FeedResponse | None, str]:
         """Return the access token. An app's token is valid for a day (client credentials grant)."""

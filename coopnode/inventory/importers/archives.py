@@ -64,7 +64,7 @@ def is_spreadsheet(path: Path) -> bool:
         return True  # damaged: the spreadsheet reader reports it
     for prefix, problem in _DOCUMENT_PREFIXES.items():
         if any(name.startswith(prefix) for name in names):
-            raise UnreadableFileError(f"{path.name} {problem}.")
+            raise UnreadableFileError("{name} {reason}.", name=path.name, reason=problem)
     return any(name.startswith("xl/") or name == "content.xml" for name in names)
 
 
@@ -95,13 +95,15 @@ def _extract_zip(path: Path, directory: Path) -> Iterator[Path]:
         members = [info for info in archive.infolist() if _may_be_table(info)]
         if len(members) > MAX_FILES:
             raise UnreadableFileError(
-                f"{path.name} contains {len(members)} files. Extract it and import the one you need."
+                "{name} contains {count} files. Extract it and import the one you need.",
+                name=path.name,
+                count=len(members),
             )
         remaining_bytes = MAX_UNPACKED_BYTES
         for member in members:
             if member.compress_type not in _STREAMABLE_COMPRESSION:
                 raise UnreadableFileError(
-                    f"{path.name} uses an unsupported compression method. Extract it and import the table."
+                    "{name} uses an unsupported compression method. Extract it and import the table.", name=path.name
                 )
             if not 0 <= member.header_offset < path.stat().st_size:
                 raise zipfile.BadZipFile(member.filename)
@@ -136,7 +138,7 @@ def _copy_limited(stream: IO[bytes] | gzip.GzipFile, target: Path, max_bytes: in
             size += len(block)
             if size > max_bytes:
                 raise UnreadableFileError(
-                    f"{target.name} is too large to extract. Extract it yourself and import the table."
+                    "{name} is too large to extract. Extract it yourself and import the table.", name=target.name
                 )
             file.write(block)
     return size
@@ -147,9 +149,11 @@ def _translate_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, gzip.BadGzipFile, UnicodeError) as error:
-        raise UnreadableFileError(f"{path.name} is damaged. Download or export it again.") from error
+        raise UnreadableFileError("{name} is damaged. Download or export it again.", name=path.name) from error
     except RuntimeError as error:  # raised by zipfile for encrypted members
-        raise UnreadableFileError(f"{path.name} is password-protected. Save it without a password.") from error
+        raise UnreadableFileError(
+            "{name} is password-protected. Save it without a password.", name=path.name
+        ) from error
 
 
 def _delete_extracted(name: str) -> None:

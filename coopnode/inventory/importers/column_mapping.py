@@ -147,9 +147,11 @@ def validate_mapping(mapping: ColumnMapping) -> None:
     fields = [field for field in mapping.values() if field not in (IGNORED, ATTRIBUTE_FIELD)]
     for field in fields:
         if field not in FIELD_LABELS:
-            raise ParseError(f"'{field[:40]}' is not a known field")
+            raise ParseError("'{field}' is not a known field", field=field[:40])
         if fields.count(field) > 1:
-            raise ParseError(f"two columns are mapped to '{FIELD_LABELS[field]}': choose one of them")
+            raise ParseError(
+                "two columns are mapped to '{field_labels}': choose one of them", field_labels=FIELD_LABELS[field]
+            )
     if "title" not in fields and not native_csv.is_stock_only(frozenset(fields)):
         raise ParseError("one column must be mapped to the product name")
 

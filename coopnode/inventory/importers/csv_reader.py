@@ -65,7 +65,7 @@ def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTa
     encoding = detect_encoding(path, head)
     control_count = len(head) - len(head.translate(None, _CONTROL_BYTES))
     if not encoding.startswith("utf-16") and control_count > max(8, len(head) // 20):
-        raise UnreadableFileError(f"{path.name} is not a text file: {_EXPORT_HINT}.")
+        raise UnreadableFileError("{name} is not a text file: {export_hint}.", name=path.name, export_hint=_EXPORT_HINT)
     with path.open(encoding=encoding, errors="replace", newline="") as file:
         sample = file.read(_SAMPLE_CHARS)
     first_line = next((line for line in sample.splitlines() if line.strip()), "").casefold()
@@ -88,7 +88,9 @@ def open_csv(path: Path, head: bytes, is_known_header: HeaderPredicate) -> CsvTa
         if fallback is None:
             break
     if fallback is None:
-        raise UnreadableFileError(f"{path.name} is empty. Export it again with a header row and your products.")
+        raise UnreadableFileError(
+            "{name} is empty. Export it again with a header row and your products.", name=path.name
+        )
     return fallback
 
 

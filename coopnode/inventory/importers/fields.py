@@ -45,7 +45,9 @@ def parse_title(text: str) -> str:
     if not one_line:
         raise ParseError("has no title")
     if size > MAX_TITLE_BYTES:
-        raise ParseError(f"the title is {size} bytes long; shorten it to at most {MAX_TITLE_BYTES}")
+        raise ParseError(
+            "the title is {size} bytes long; shorten it to at most {limit}", size=size, limit=MAX_TITLE_BYTES
+        )
     return one_line
 
 
@@ -61,8 +63,10 @@ def parse_gtin(text: str) -> str:
     if is_valid_gtin(digits):
         return digits
     if _SCIENTIFIC_NOTATION.fullmatch(text.strip()):
-        raise ParseError(f"'{text}' was rounded by a spreadsheet: format the column as text and enter the value again")
-    raise ParseError(f"'{text[:40]}' is not a valid GTIN/EAN: wrong length or check digit")
+        raise ParseError(
+            "'{text}' was rounded by a spreadsheet: format the column as text and enter the value again", text=text
+        )
+    raise ParseError("'{text}' is not a valid GTIN/EAN: wrong length or check digit", text=text[:40])
 
 
 def normalize_barcode(text: str) -> str:
@@ -107,7 +111,7 @@ def parse_bool(text: str) -> bool:
         return True
     if word in _NO.split():
         return False
-    raise ParseError(f"'{text[:40]}' is not a valid yes/no value")
+    raise ParseError("'{text}' is not a valid yes/no value", text=text[:40])
 
 
 def parse_unit_code(text: str) -> str:
@@ -119,7 +123,9 @@ def parse_unit_code(text: str) -> str:
     code = name.removesuffix(_UNIT_CODE_SUFFIX)
     if _UNIT_CODE.fullmatch(code):
         return code
-    raise ParseError(f"'{text[:40]}' is not a known unit: use piece, kg, g, l, m, pair, pack or a UN/ECE code")
+    raise ParseError(
+        "'{text}' is not a known unit: use piece, kg, g, l, m, pair, pack or a UN/ECE code", text=text[:40]
+    )
 
 
 def format_unit_code(code: str) -> str:
@@ -131,7 +137,7 @@ def parse_integer(text: str, *, decimal: str | None = None) -> int:
     """Parse a non-negative integer."""
     number = parse_number(text, decimal=decimal)
     if number != number.to_integral_value():
-        raise ParseError(f"'{text}' is not a whole number")
+        raise ParseError("'{text}' is not a whole number", text=text)
     return int(number)
 
 
@@ -141,7 +147,9 @@ def parse_tax_bp(text: str, *, decimal: str | None = None, allow_fraction: bool 
     if allow_fraction and 0 < rate < 100 and "%" not in text:
         rate = rate.scaleb(2)  # spreadsheets store 19 % as 0.19, and no country has a rate below 1 %
     if rate != rate.to_integral_value() or rate > 10_000:
-        raise ParseError(f"'{text}' is not a valid tax rate: expected 0 to 100 percent with at most two decimals")
+        raise ParseError(
+            "'{text}' is not a valid tax rate: expected 0 to 100 percent with at most two decimals", text=text
+        )
     return int(rate)
 
 

@@ -37,14 +37,18 @@ def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: 
     """Open a file with the reader for its type. Raises UnreadableFileError."""
     try:
         if path.is_dir():
-            raise UnreadableFileError(f"{path.name} is a directory. Specify a file in it.")
+            raise UnreadableFileError("{name} is a directory. Specify a file in it.", name=path.name)
         head = _read_head(path)
         start = _strip_preamble(head)
         if not start:
-            raise UnreadableFileError(f"{path.name} is empty. Export it again with a header row and your products.")
+            raise UnreadableFileError(
+                "{name} is empty. Export it again with a header row and your products.", name=path.name
+            )
         for magic, problem in _UNSUPPORTED_MAGIC:
             if head.startswith(magic):
-                raise UnreadableFileError(f"{path.name} {problem}: {_EXPORT_HINT}.")
+                raise UnreadableFileError(
+                    "{name} {reason}: {export_hint}.", name=path.name, reason=problem, export_hint=_EXPORT_HINT
+                )
         if head.startswith(archives.GZIP_MAGIC) or (
             head.startswith(archives.ZIP_MAGIC) and not archives.is_spreadsheet(path)
         ):
@@ -59,17 +63,19 @@ def open_source(path: Path, is_known_header: HeaderPredicate, *, allow_archive: 
             return open_json(path)
         return open_csv(path, head, is_known_header)
     except FileNotFoundError as error:
-        raise UnreadableFileError(f"File {path} does not exist. Check the path.") from error
+        raise UnreadableFileError("File {path} does not exist. Check the path.", path=path) from error
     except OSError as error:
-        raise UnreadableFileError(f"Cannot open {path.name} ({error.strerror}). Check its permissions.") from error
+        raise UnreadableFileError(
+            "Cannot open {name} ({reason}). Check its permissions.", name=path.name, reason=error.strerror
+        ) from error
 
 
 def _open_archive(path: Path, head: bytes, is_known_header: HeaderPredicate, *, allow_archive: bool) -> ImportSource:
     if not allow_archive:
-        raise UnreadableFileError(f"{path.name} is a nested archive. Extract it first.")
+        raise UnreadableFileError("{name} is a nested archive. Extract it first.", name=path.name)
     members = archives.extract_tables(path, head)
     if not members:
-        raise UnreadableFileError(f"{path.name} contains no table. Export it again.")
+        raise UnreadableFileError("{name} contains no table. Export it again.", name=path.name)
     if len(members) == 1:
         return open_source(members[0], is_known_header, allow_archive=False)
     sources = [open_source(member, is_known_header, allow_archive=False) for member in members]
@@ -79,7 +85,9 @@ def _open_archive(path: Path, head: bytes, is_known_header: HeaderPredicate, *, 
 
 def _reject_multiple_files(path: Path, members: list[Path]) -> NoReturn:
     names = ", ".join(member.name for member in members)
-    raise UnreadableFileError(f"{path.name} contains several files ({names}). Extract it and import the one you need.")
+    raise UnreadableFileError(
+        "{name} contains several files ({names}). Extract it and import the one you need.", name=path.name, names=names
+    )
 
 
 def estimate_row_count(path: Path) -> int | None:

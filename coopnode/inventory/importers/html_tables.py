@@ -56,7 +56,7 @@ def open_html_table(path: Path, head: bytes, is_known_header: HeaderPredicate) -
         return None
     if path.stat().st_size > MAX_BYTES:
         raise UnreadableFileError(
-            f"{path.name} is too large for a spreadsheet import. Save it as CSV, which has no size limit."
+            "{name} is too large for a spreadsheet import. Save it as CSV, which has no size limit.", name=path.name
         )
     text = path.read_text(detect_encoding(path, head), errors="replace")
     header = find_header(list(islice(_iter_rows(text), MAX_HEADER_ROW)), is_known_header)

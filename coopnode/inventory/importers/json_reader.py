@@ -28,12 +28,12 @@ def open_json(path: Path) -> JsonSource:
     """Load the JSON file at `path`. Raises UnreadableFileError."""
     if path.stat().st_size > MAX_BYTES:
         raise UnreadableFileError(
-            f"{path.name} is too large for a JSON import. Export it as CSV or XML, which have no size limit."
+            "{name} is too large for a JSON import. Export it as CSV or XML, which have no size limit.", name=path.name
         )
     try:
         content = parse_json(path.read_bytes())
     except (ValueError, RecursionError) as error:
-        raise UnreadableFileError(f"{path.name} is not valid JSON. Export it again.") from error
+        raise UnreadableFileError("{name} is not valid JSON. Export it again.", name=path.name) from error
     top_level = content if isinstance(content, list) else [content]
     return JsonSource(
         path, content, frozenset(key for entry in top_level[:100] if isinstance(entry, dict) for key in entry)

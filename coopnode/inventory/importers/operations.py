@@ -18,7 +18,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
 from coopnode.protocol.catalog.records import LISTING, STOCK
@@ -49,7 +49,7 @@ def add_import_rows(
                 records.check_collection(collection)
                 records.decode_record(collection, key, value)
             except ProtocolError as error:
-                raise InvalidInputError(f"Record {row} is invalid: {error.detail}.") from error
+                raise InvalidInputError("Record {row} is invalid: {detail}.", row=row, detail=error.detail) from error
     own_records.check_disk_quota(context)
     tx.pending_edits.add_to_draft(rows)
     return {"rows": len(rows)}, PostCommit()
@@ -105,7 +105,7 @@ def finish_import(tx: Transaction, context: NodeContext) -> tuple[Json, PostComm
     published_count = tx.pending_edits.count()
     post_commit = context.publish(tx)
     return {
-        **publication_status.get_publication_status(tx, context),
+        **publication_status.legacy_publication_status(tx, context),
         "said": published_count,
         "unknown": unknown,
     }, post_commit
@@ -252,8 +252,8 @@ def _has_listing(tx: Transaction, stream: StreamId, stock_key: bytes) -> bool:
 
 
 OPERATIONS = (
-    RpcOperation("import.begin", begin_import),
-    RpcOperation("import.rows", add_import_rows),
-    RpcOperation("import.compare", compare_import, is_read_only=True),
-    RpcOperation("import.finish", finish_import),
+    LegacyOperation("import.begin", begin_import),
+    LegacyOperation("import.rows", add_import_rows),
+    LegacyOperation("import.compare", compare_import, is_read_only=True),
+    LegacyOperation("import.finish", finish_import),
 )

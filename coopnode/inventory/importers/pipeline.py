@@ -169,10 +169,10 @@ def _read_sidecar(path: Path) -> Mapping[str, str]:
     except FileNotFoundError:
         return {}
     except (OSError, ValueError, RecursionError) as error:
-        raise InvalidInputError(f"Cannot read {path.name}: {error}.") from error
+        raise InvalidInputError("Cannot read {name}: {reason}.", name=path.name, reason=error) from error
     mapping = {" ".join(str(column).split()).casefold(): str(field) for column, field in data.items()}
     try:
         validate_mapping(mapping)
     except ParseError as error:
-        raise InvalidInputError(f"{path.name}: {error}.") from error
+        raise InvalidInputError("{name}: {reason}.", name=path.name, reason=error) from error
     return mapping

@@ -47,7 +47,12 @@ def build_pricing(
             currency_exponent(currency),
             float(next(iter(tiers.values()))) / 10 ** currency_exponent(currency),
         )
-        raise ParseError(f"'{unit_price:g}' has too many decimals: {currency} allows {places}")
+        raise ParseError(
+            "'{unit_price:g}' has too many decimals: {currency} allows {places}",
+            unit_price=unit_price,
+            currency=currency,
+            places=places,
+        )
     pricing: dict[str, Any] = {}
     if content_quantity * pack_size != 1:
         pricing["pack_milli"] = int(content_quantity * pack_size * 1000)

@@ -113,7 +113,7 @@ def open_table(path: Path, lookup_mapping: MappingLookup = lambda _: None) -> Ta
     """Open a file for column mapping. Raises UnreadableFileError if it is not a table."""
     source = _open_file(path, lookup_mapping)
     if not isinstance(source, TableSource):
-        raise UnreadableFileError(f"{path.name} is not a table, so it has no columns to map.")
+        raise UnreadableFileError("{name} is not a table, so it has no columns to map.", name=path.name)
     return source
 
 
@@ -149,17 +149,26 @@ def _detect_format(source: ImportSource) -> ImportFormat:
     if isinstance(source, ArchiveSource):
         names = ", ".join(table.path.name for table in source.tables)
         raise UnreadableFileError(
-            f"{source.path.name} contains several files ({names}). Extract it and import the one you need."
+            "{name} contains several files ({names}). Extract it and import the one you need.",
+            name=source.path.name,
+            names=names,
         )
     if not isinstance(source, TableSource):
         supported = ", ".join(
             candidate.description for candidate in FORMATS.values() if isinstance(source, candidate.source_type)
         )
-        raise UnreadableFileError(f"{source.path.name} is not in a supported format. Supported formats: {supported}.")
+        raise UnreadableFileError(
+            "{name} is not in a supported format. Supported formats: {supported}.",
+            name=source.path.name,
+            supported=supported,
+        )
     prestashop.reject_variants_only(source)
     raise UnknownColumnsError(
-        f"{source.path.name} has no recognized header row. Its first row is: {format_columns(source)}. Map the "
-        f"columns (--map), or name them {', '.join(native_csv.REQUIRED_FIELDS)}, price, quantity."
+        "{name} has no recognized header row. Its first row is: {source}. Map the columns (--map), or name "
+        "them {required_fields}, price, quantity.",
+        name=source.path.name,
+        source=format_columns(source),
+        required_fields=", ".join(native_csv.REQUIRED_FIELDS),
     )
 
 
@@ -171,20 +180,28 @@ def _check_unmapped_price(source: ImportSource) -> None:
         for suggestion in suggest_mapping(source):
             if suggestion.field == "price":
                 raise UnknownColumnsError(
-                    f"Column '{suggestion.name[:40]}' in {source.path.name} may be the price. Rename it to "
-                    "'price' or map the columns (--map)."
+                    "Column '{name}' in {name2} may be the price. Rename it to 'price' or map the columns (--map).",
+                    name=suggestion.name[:40],
+                    name2=source.path.name,
                 )
 
 
 def _require_format(format_name: str, source: ImportSource) -> ImportFormat:
     import_format = FORMATS.get(format_name)
     if import_format is None:
-        raise UnreadableFileError(f"Unknown format '{format_name}'. Choose one of: auto, {', '.join(FORMATS)}.")
+        raise UnreadableFileError(
+            "Unknown format '{format_name}'. Choose one of: auto, {formats}.",
+            format_name=format_name,
+            formats=", ".join(FORMATS),
+        )
     if not isinstance(source, import_format.source_type) or not import_format.matches(source.names):
         columns = format_columns(source) if isinstance(source, TableSource) else ", ".join(sorted(source.names)[:12])
         raise UnreadableFileError(
-            f"{source.path.name} is not a valid {import_format.description}. Found columns: {columns}. "
-            f"Required: {', '.join(import_format.required_fields)}."
+            "{name} is not a valid {description}. Found columns: {columns}. Required: {required_fields}.",
+            name=source.path.name,
+            description=import_format.description,
+            columns=columns,
+            required_fields=", ".join(import_format.required_fields),
         )
     return import_format
 

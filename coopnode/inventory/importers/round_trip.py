@@ -13,7 +13,7 @@ from pathlib import Path
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.inventory.exporters.operations import InventorySnapshot, get_seller_info
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -88,4 +88,4 @@ def _without_timestamp(collection: str, key: bytes, value: bytes) -> bytes:
     return records.encode_record(STOCK, key, records.decode_record(STOCK, key, value) | {"updated_at_ms": 0})
 
 
-OPERATIONS = (RpcOperation("import.recognise", recognize_own_export),)
+OPERATIONS = (LegacyOperation("import.recognise", recognize_own_export),)

@@ -78,16 +78,18 @@ def open_sheet(path: Path, is_known_header: HeaderPredicate) -> SpreadsheetTable
 
 def _raise_unreadable(path: Path, exit_code: int) -> NoReturn:
     if exit_code == WorkerExitCode.OK:
-        raise UnreadableFileError(f"{path.name} is empty. Export it again with a header row and your products.")
+        raise UnreadableFileError(
+            "{name} is empty. Export it again with a header row and your products.", name=path.name
+        )
     if exit_code == WorkerExitCode.PROTECTED:
-        raise UnreadableFileError(f"{path.name} is password-protected. Save it without a password.")
+        raise UnreadableFileError("{name} is password-protected. Save it without a password.", name=path.name)
     if exit_code == WorkerExitCode.TOO_LARGE:
         raise UnreadableFileError(
-            f"{path.name} is too large for a spreadsheet import. Save it as CSV, which has no size limit."
+            "{name} is too large for a spreadsheet import. Save it as CSV, which has no size limit.", name=path.name
         )
     if exit_code == WorkerExitCode.DISK_FULL:
-        raise UnreadableFileError(f"Cannot extract {path.name}. Free some disk space for temporary files.")
-    raise UnreadableFileError(f"Cannot read the spreadsheet {path.name}. Save it again, or export it as CSV.")
+        raise UnreadableFileError("Cannot extract {name}. Free some disk space for temporary files.", name=path.name)
+    raise UnreadableFileError("Cannot read the spreadsheet {name}. Save it again, or export it as CSV.", name=path.name)
 
 
 def _extract_sheets(path: Path, directory: Path) -> int:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from coopnode.common.errors import TranslatableError
 from coopnode.inventory.importers.cells import unescape_formula
 from coopnode.inventory.importers.models import BadRow, ImportedListing, ImportedStockLevel, SkippedRow
 from coopnode.protocol.validation import is_control
@@ -22,7 +23,7 @@ HeaderPredicate = Callable[[frozenset[str]], bool]
 """Returns whether a set of column names is a recognized header."""
 
 
-class UnreadableFileError(Exception):
+class UnreadableFileError(TranslatableError):
     """The file as a whole cannot be imported. The message tells the seller what to do."""
 
 

@@ -95,14 +95,15 @@ def open_xml(path: Path) -> XmlSource:
     except expat.ExpatError as error:
         if not reader.names:
             raise UnreadableFileError(
-                f"{path.name} is not valid XML (line {error.lineno}). Export it again."
+                "{name} is not valid XML (line {lineno}). Export it again.", name=path.name, lineno=error.lineno
             ) from error
     except (LookupError, ValueError) as error:
-        raise UnreadableFileError(f"{path.name} uses an unsupported encoding. Save it as UTF-8.") from error
+        raise UnreadableFileError("{name} uses an unsupported encoding. Save it as UTF-8.", name=path.name) from error
     root = next(iter(reader.names), "")
     if root.casefold() == "html":
         raise UnreadableFileError(
-            f"{path.name} is a web page, not a product list. Open it in a spreadsheet program and save it from there."
+            "{name} is a web page, not a product list. Open it in a spreadsheet program and save it from there.",
+            name=path.name,
         )
     return XmlSource(path, root, frozenset(reader.names))
 
@@ -148,7 +149,8 @@ class _StreamingParser:
 
     def _reject_entity_declaration(self, *_args: object) -> None:
         raise UnreadableFileError(
-            f"{self._path.name} declares XML entities, which are a security risk. Export it again without them."
+            "{name} declares XML entities, which are a security risk. Export it again without them.",
+            name=self._path.name,
         )
 
     def _handle_skipped_entity(self, name: str, is_parameter: bool) -> None:
@@ -211,7 +213,9 @@ class _StreamingParser:
         return short
 
     def _size_limit_error(self) -> UnreadableFileError:
-        return UnreadableFileError(f"{self._path.name} contains a product entry that is too large. Export it again.")
+        return UnreadableFileError(
+            "{name} contains a product entry that is too large. Export it again.", name=self._path.name
+        )
 
 
 def _ignore_external_entity(*_args: object) -> int:

@@ -89,8 +89,8 @@ def _check_free_space(data_dir: DataDirectory) -> None:
     size_bytes = sum(path.stat().st_size for path in _database_files(data_dir.database))
     if data_dir.get_free_bytes() < size_bytes * 5 // 4:
         raise NodeError(
-            f"Repairing the database requires {size_bytes * 5 // 4_000_000 + 1:,} MB of free disk space. Free "
-            "some space and try again."
+            "Repairing the database requires {size_bytes:,} MB of free disk space. Free some space and try again.",
+            size_bytes=size_bytes * 5 // 4000000 + 1,
         )
 
 

@@ -74,7 +74,7 @@ def write_archive(raw: BinaryIO, code: bytes, files: Mapping[str, Path]) -> None
 def check_not_exists(file: Path) -> None:
     """Raise InvalidInputError if `file` already exists."""
     if file.exists():
-        raise InvalidInputError(f"{file} already exists. Choose another file name.")
+        raise InvalidInputError("{file} already exists. Choose another file name.", file=file)
 
 
 def import_node(file: Path, code: str, data_dir: DataDirectory) -> None:
@@ -83,7 +83,7 @@ def import_node(file: Path, code: str, data_dir: DataDirectory) -> None:
     All login sessions are ended, because the previous host has seen their tokens.
     """
     if data_dir.exists() or data_dir.database.exists():
-        raise NodeError(f"{data_dir.path} already contains a node. Choose another directory with --home.")
+        raise NodeError("{path} already contains a node. Choose another directory with --home.", path=data_dir.path)
     code_bytes = archive_encryption.parse_code(code)
     data_dir.path.parent.mkdir(parents=True, exist_ok=True)
     staging = DataDirectory(data_dir.path.with_name(data_dir.path.name + ".part"))
@@ -122,7 +122,7 @@ def extract_archive(
         with tarfile.open(mode="r|gz", fileobj=cast("IO[bytes]", decryptor)) as archive:
             for member in archive:
                 if not member.isreg() or (member.name not in allowed_names and not _IMAGE_NAME.fullmatch(member.name)):
-                    raise NodeError(f"The archive contains an unexpected file: '{member.name}'.")
+                    raise NodeError("The archive contains an unexpected file: '{name}'.", name=member.name)
                 content = archive.extractfile(member)
                 assert content is not None
                 image_match = _IMAGE_NAME.fullmatch(member.name)

@@ -88,9 +88,11 @@ class TenantRegistry:
         except FileNotFoundError:
             settings = None
         except (OSError, ValueError) as error:
-            raise NodeError(f"Cannot read {path}. Restore it from a backup.") from error
+            raise NodeError("Cannot read {path}. Restore it from a backup.", path=path) from error
         if settings is None:
-            raise NotFoundError(f"There is no hosted seller named '{name}'. Run `coopnode host list` to see them all.")
+            raise NotFoundError(
+                "There is no hosted seller named '{name}'. Run `coopnode host list` to see them all.", name=name
+            )
         try:
             return HostedTenant(
                 name,
@@ -101,7 +103,7 @@ class TenantRegistry:
                 int(settings["max_disk_mb"]),
             )
         except (KeyError, ValueError, TypeError) as error:
-            raise NodeError(f"{path} is damaged. Restore it from a backup.") from error
+            raise NodeError("{path} is damaged. Restore it from a backup.", path=path) from error
 
     def get_data_dir(self, name: str) -> DataDirectory:
         """Return a tenant's data directory, which may not exist."""
@@ -111,12 +113,14 @@ class TenantRegistry:
         """Raise InvalidInputError if `name` is invalid or already in use."""
         if not _NAME.fullmatch(name):
             raise InvalidInputError(
-                f"'{name}' is not valid in a URL: use 1 to 40 lowercase letters, digits and hyphens, such as 'mill'."
+                "'{name}' is not valid in a URL: use 1 to 40 lowercase letters, digits and hyphens, such as 'mill'.",
+                name=name,
             )
         if self._settings_path(name).exists():
             raise InvalidInputError(
-                f"'{name}' is already in use. Choose another name or, if that seller has moved, run `coopnode "
-                f"host remove {name}` to delete the remaining data."
+                "'{name}' is already in use. Choose another name or, if that seller has moved, run `coopnode "
+                "host remove {name}` to delete the remaining data.",
+                name=name,
             )
 
     def save(self, tenant: HostedTenant) -> None:

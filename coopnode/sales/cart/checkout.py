@@ -74,7 +74,7 @@ def check_out(
     if tx.orders.list_by_cart(checkout_id):
         return False, PostCommit()
     if not 0 < len(drafts) <= MAX_SELLERS_PER_CHECKOUT:
-        raise InvalidInputError(f"A cart must contain items from 1 to {MAX_SELLERS_PER_CHECKOUT} shops.")
+        raise InvalidInputError("A cart must contain items from 1 to {limit} shops.", limit=MAX_SELLERS_PER_CHECKOUT)
     if not context.is_member or not mailbox.can_send:
         raise NodeError(
             "This site cannot take orders right now. Please order through another member's site.",

@@ -178,7 +178,7 @@ def _validate_item(item: CartItem) -> CartItem:
     if len(item.seller) != MEMBER_ID_BYTES:
         raise InvalidInputError("Product not found.")
     if type(item.quantity) is not int or not 0 < item.quantity <= MAX_ITEM_QUANTITY:
-        raise InvalidInputError(f"The quantity must be between 1 and {MAX_ITEM_QUANTITY}.")
+        raise InvalidInputError("The quantity must be between 1 and {limit}.", limit=MAX_ITEM_QUANTITY)
     return item
 
 

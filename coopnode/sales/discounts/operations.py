@@ -17,7 +17,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation, parse_date_ms, parse_member_id
+from coopnode.core.rpc import LegacyOperation, parse_date_ms, parse_member_id
 from coopnode.protocol.catalog import discounts, records
 from coopnode.protocol.catalog.discounts import (
     CRITERION,
@@ -72,7 +72,9 @@ def set_discount(
     _validate_discount(context, value | _parse_conditions(typed))
     key, existing = _make_key(name), own_records.get_own_records(tx, context, DISCOUNT)
     if key not in existing and len(existing) >= MAX_DISCOUNT_RULES:
-        raise InvalidInputError(f"You already have the maximum of {MAX_DISCOUNT_RULES} discounts. Remove one first.")
+        raise InvalidInputError(
+            "You already have the maximum of {limit} discounts. Remove one first.", limit=MAX_DISCOUNT_RULES
+        )
     return _save_discount(tx, context, key, value | _parse_conditions(typed))
 
 
@@ -80,7 +82,7 @@ def remove_discount(tx: Transaction, context: NodeContext, *, name: str) -> tupl
     """Delete a discount."""
     key = _make_key(name)
     if own_records.get_own_record(tx, context, DISCOUNT, key) is None:
-        raise NotFoundError(f"There is no discount named '{truncate_input(name)}'.")
+        raise NotFoundError("There is no discount named '{name}'.", name=truncate_input(name))
     return _save_discount(tx, context, key, None)
 
 
@@ -104,7 +106,7 @@ def list_discounts(tx: Transaction, context: NodeContext) -> tuple[Json, PostCom
             for key, value in own_rules
         ],
         "offered": offered,
-        **publication_status.get_publication_status(tx, context),
+        **publication_status.legacy_publication_status(tx, context),
     }, PostCommit()
 
 
@@ -119,7 +121,7 @@ def _parse_amount(fields: Mapping[str, str], currency: str) -> Json:
             return {"each_minor": money.parse_price(price, currency), "currency": currency}
         off_bp, remainder = divmod(money.parse_quantity(percent), 10)
     except ParseError as error:
-        raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:].rstrip('.')}.") from error
+        raise InvalidInputError("{reason:sentence}", reason=error) from error
     if remainder or not 0 < off_bp <= discounts.BASIS_POINTS:
         raise InvalidInputError("Enter a percentage above 0 and up to 100, such as 10 or 7.5.")
     return {"off_bp": off_bp}
@@ -145,7 +147,7 @@ def _save_discount(
     tx: Transaction, context: NodeContext, key: bytes, value: dict[str, Any] | None
 ) -> tuple[Json, PostCommit]:
     post_commit = own_records.publish_records(tx, context, [(DISCOUNT, key, value)])
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def _make_key(name: str) -> bytes:
@@ -191,7 +193,7 @@ def _serialize_discount(rule: DiscountRule, catalog: CatalogReader, now_ms: int)
 
 
 OPERATIONS = (
-    RpcOperation("discount.set", set_discount),
-    RpcOperation("discount.remove", remove_discount),
-    RpcOperation("discount.list", list_discounts, is_read_only=True),
+    LegacyOperation("discount.set", set_discount),
+    LegacyOperation("discount.remove", remove_discount),
+    LegacyOperation("discount.list", list_discounts, is_read_only=True),
 )

@@ -12,7 +12,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.orders.events import OrderEventKind, ShippingKind
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
@@ -67,11 +67,11 @@ def open_group_buy(
         raise InvalidInputError("You cannot open a group buy for your own product. Add price tiers instead.")
     listing = SellerTerms(tx, context, supplier).get_listing(sku) if roster.can_sell(supplier) else None
     if listing is None or "price_minor" not in listing:
-        raise NotFoundError(f"This member has no product '{truncate_input(sku)}' with a price.")
+        raise NotFoundError("This member has no product '{sku}' with a price.", sku=truncate_input(sku))
     if not 1 <= days <= MAX_OPEN_DAYS:
-        raise InvalidInputError(f"A group buy must stay open for 1 to {MAX_OPEN_DAYS} days.")
+        raise InvalidInputError("A group buy must stay open for 1 to {limit} days.", limit=MAX_OPEN_DAYS)
     if min(least, pieces) < 1 or min(most, own, spare) < 0 or max(least * pieces, most, own, spare) > _MAX_PIECES:
-        raise InvalidInputError(f"Quantities in a group buy must be between 1 and {_MAX_PIECES}.")
+        raise InvalidInputError("Quantities in a group buy must be between 1 and {limit}.", limit=_MAX_PIECES)
     least = max(least, listing.get("minimum", 1))
     if most and most < least * pieces - spare:
         raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
@@ -101,7 +101,7 @@ def open_group_buy(
     queries.publish_group_buy(mailbox, key, group_buy)
     return _serialize_group_buy(
         tx, context, GroupBuyEntry(context.member_id, key, group_buy), catalog
-    ) | publication_status.get_publication_status(tx, context), mailbox.post_commit
+    ) | publication_status.legacy_publication_status(tx, context), mailbox.post_commit
 
 
 def list_group_buys(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
@@ -171,7 +171,8 @@ def close_group_buy(tx: Transaction, context: NodeContext, *, pool: str, off: bo
     elif not off and entry.group_buy.state is GroupBuyStatus.OPEN:
         if entry.group_buy.missing_pieces:  # closing would cancel it, which is not what the user asked for
             raise InvalidInputError(
-                f"The minimum has not been reached. Units still needed: {entry.group_buy.missing_pieces}."
+                "The minimum has not been reached. Units still needed: {missing_pieces}.",
+                missing_pieces=entry.group_buy.missing_pieces,
             )
         service.close_and_purchase(mailbox, entry.key, entry.group_buy)
     else:
@@ -195,10 +196,12 @@ def find_group_buy(
     ]
     if not matches:
         raise NotFoundError(
-            f"Group buy '{truncate_input(text)}' does not exist. Run `coopnode group-buy list` to see all."
+            "Group buy '{text}' does not exist. Run `coopnode group-buy list` to see all.", text=truncate_input(text)
         )
     if len(matches) > 1:
-        raise InvalidInputError(f"Several group buys start with '{truncate_input(text)}'. Enter more characters.")
+        raise InvalidInputError(
+            "Several group buys start with '{text}'. Enter more characters.", text=truncate_input(text)
+        )
     return matches[0]
 
 
@@ -225,7 +228,7 @@ def _get_max_unit_price(
         try:
             return parse_price(price_each, draft.currency)
         except ParseError as error:
-            raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:]}.") from error
+            raise InvalidInputError("{reason:sentence}", reason=error) from error
     quote_body: dict[str, Any] = {"lines": draft.lines, "delivery": draft.shipping_methods}
     method_index = min(
         range(len(draft.shipping_methods)),
@@ -274,10 +277,10 @@ def _serialize_group_buy(tx: Transaction, context: NodeContext, entry: GroupBuyE
 
 
 OPERATIONS = (
-    RpcOperation("group_buy.open", open_group_buy),
-    RpcOperation("group_buy.list", list_group_buys, is_read_only=True),
-    RpcOperation("group_buy.show", show_group_buy, is_read_only=True),
-    RpcOperation("group_buy.join", join_group_buy),
-    RpcOperation("group_buy.leave", leave_group_buy),
-    RpcOperation("group_buy.close", close_group_buy),
+    LegacyOperation("group_buy.open", open_group_buy),
+    LegacyOperation("group_buy.list", list_group_buys, is_read_only=True),
+    LegacyOperation("group_buy.show", show_group_buy, is_read_only=True),
+    LegacyOperation("group_buy.join", join_group_buy),
+    LegacyOperation("group_buy.leave", leave_group_buy),
+    LegacyOperation("group_buy.close", close_group_buy),
 )

@@ -41,7 +41,7 @@ def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, custom
     if pieces < 1:
         raise InvalidInputError("The quantity must be at least 1.")
     if group_buy.most and group_buy.taken + pieces > group_buy.most:
-        raise InvalidInputError(f"Only {group_buy.most - group_buy.taken} units are left in this group buy.")
+        raise InvalidInputError("Only {most} units are left in this group buy.", most=group_buy.most - group_buy.taken)
     price_limit = PriceLimit(pieces * group_buy.max_minor, group_buy.currency)
     items = [(entry.key, pieces)]
     return buyer.request_quote(

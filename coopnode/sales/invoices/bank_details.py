@@ -38,18 +38,21 @@ def parse_iban(text: str) -> str:
     iban = "".join(text.split()).upper()
     if not _IBAN.fullmatch(iban):
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is not a valid IBAN: it must start with two letters and two digits, such "
-            "as DE89."
+            "'{text}' is not a valid IBAN: it must start with two letters and two digits, such as DE89.",
+            text=truncate_input(text),
         )
     length = _IBAN_LENGTHS.get(iban[:2], len(iban))
     if len(iban) != length:
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is not a valid IBAN: expected {length} characters for {iban[:2]}, got "
-            f"{len(iban)}."
+            "'{text}' is not a valid IBAN: expected {length} characters for {iban}, got {count}.",
+            text=truncate_input(text),
+            length=length,
+            iban=iban[:2],
+            count=len(iban),
         )
     if int("".join(str(int(char, 36)) for char in iban[4:] + iban[:4])) % 97 != 1:
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is not a valid IBAN: the check digits do not match. Check for typos."
+            "'{text}' is not a valid IBAN: the check digits do not match. Check for typos.", text=truncate_input(text)
         )
     return iban
 
@@ -59,7 +62,7 @@ def parse_bic(text: str) -> str:
     bic = "".join(text.split()).upper()
     if not _BIC.fullmatch(bic):
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is not a valid BIC: expected 8 or 11 characters, such as COBADEFF."
+            "'{text}' is not a valid BIC: expected 8 or 11 characters, such as COBADEFF.", text=truncate_input(text)
         )
     return bic
 

@@ -49,7 +49,7 @@ def build_document(
     """Build one document. *number* is "" for the order and its confirmation. Raises NotFoundError."""
     if (kind, number) not in list_documents(order):
         label = f"{kind} {truncate_input(number)}".rstrip()
-        raise NotFoundError(f"This order has no document '{label}'.")
+        raise NotFoundError("This order has no document '{label}'.", label=label)
     base = OrderDocument(
         kind,
         number or order.number or thread_id.hex(),

@@ -15,7 +15,7 @@ from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.messaging.messages import PARTY_ID_BYTES, get_party_member_id
 from coopnode.protocol.orders.events import OrderEventKind
@@ -81,7 +81,11 @@ def void_invoice(
 def load_document(mailbox: MessageBox, thread_id: bytes, kind_name: str, number: str = "") -> OrderDocument:
     """Build an order's document. Raises NotFoundError, or InvalidInputError for an unknown kind."""
     if kind_name not in set(DocumentKind):
-        raise InvalidInputError(f"Unknown document type '{kind_name[:40]}'. Choose one of: {', '.join(DocumentKind)}.")
+        raise InvalidInputError(
+            "Unknown document type '{kind_name}'. Choose one of: {documentkind}.",
+            kind_name=kind_name[:40],
+            documentkind=", ".join(DocumentKind),
+        )
     order, kind = order_operations.load_order(mailbox, thread_id), DocumentKind(kind_name)
     if not number:
         number = next(
@@ -129,8 +133,8 @@ def _with_default_name(party: DocumentParty, mailbox: MessageBox, member_id: byt
 
 
 OPERATIONS = (
-    RpcOperation("invoice_settings.show", show_invoice_settings, is_read_only=True),
-    RpcOperation("invoice_settings.set", update_invoice_settings),
-    RpcOperation("order.paper", export_document, is_read_only=True),
-    RpcOperation("order.retract", void_invoice),
+    LegacyOperation("invoice_settings.show", show_invoice_settings, is_read_only=True),
+    LegacyOperation("invoice_settings.set", update_invoice_settings),
+    LegacyOperation("order.paper", export_document, is_read_only=True),
+    LegacyOperation("order.retract", void_invoice),
 )

@@ -95,7 +95,7 @@ def save_invoice_settings(tx: Transaction, updates: Mapping[str, Any]) -> Invoic
     field_types = {field.name: type(field.default) for field in fields(InvoiceSettings)}
     for name, value in updates.items():
         if name not in field_types or type(value) is not field_types[name]:
-            raise InvalidInputError(f"Unknown invoice setting '{name}', or its value has the wrong type.")
+            raise InvalidInputError("Unknown invoice setting '{name}', or its value has the wrong type.", name=name)
     stripped: dict[str, Any] = {
         name: value.strip() if isinstance(value, str) else value for name, value in updates.items()
     }
@@ -250,7 +250,7 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
             "Tax-free sales require an EU VAT ID and cannot be combined with a general tax exemption."
         )
     if not 0 <= settings.days <= MAX_PAYMENT_DAYS:
-        raise InvalidInputError(f"Payment terms must be between 0 and {MAX_PAYMENT_DAYS} days.")
+        raise InvalidInputError("Payment terms must be between 0 and {limit} days.", limit=MAX_PAYMENT_DAYS)
     if not _PREFIX_PATTERN.fullmatch(settings.prefix):
         raise InvalidInputError("The invoice prefix can have up to 12 letters, digits and hyphens.")
     issuer = {name: getattr(settings, name) for name in _ISSUER_FIELDS if getattr(settings, name)}
@@ -258,5 +258,5 @@ def _validate_settings(settings: InvoiceSettings) -> InvoiceSettings:
     try:
         events.parse_event_kind(probe | ({"text": settings.note} if settings.note else {}))
     except ProtocolError as error:
-        raise InvalidInputError(f"Invalid invoice settings: {error.detail}.") from error
+        raise InvalidInputError("Invalid invoice settings: {detail}.", detail=error.detail) from error
     return settings

@@ -85,12 +85,14 @@ def parse_vat_id(text: str) -> str:
     vat_id = re.sub(r"[\s.-]", "", text).upper()
     if not _ANY_VAT_ID.fullmatch(vat_id):
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is not a valid VAT ID: it must start with a two-letter country code."
+            "'{text}' is not a valid VAT ID: it must start with a two-letter country code.", text=truncate_input(text)
         )
     pattern = _VAT_ID_FORMATS.get(vat_id[:2])
     if pattern is not None and not re.fullmatch(pattern, vat_id[2:], re.ASCII):
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is not a valid VAT ID for {vat_id[:2]}: check for missing or extra characters."
+            "'{text}' is not a valid VAT ID for {vat_id}: check for missing or extra characters.",
+            text=truncate_input(text),
+            vat_id=vat_id[:2],
         )
     return vat_id
 
@@ -106,10 +108,13 @@ def parse_peppol_id(text: str) -> str:
     match, text = _PEPPOL.fullmatch("".join(text.split())), truncate_input(text)
     if match is None or match[1] not in _PEPPOL_SCHEMES:
         raise InvalidInputError(
-            f"'{text}' is not a valid Peppol ID: expected a four-digit scheme, a colon and an ID, such as 9930:DE1…."
+            "'{text}' is not a valid Peppol ID: expected a four-digit scheme, a colon and an ID, such as 9930:DE1….",
+            text=text,
         )
     if match[1] == _GLN and not (len(match[2]) == _GLN_DIGITS and is_valid_gtin(match[2])):
-        raise InvalidInputError(f"'{text}' is not a valid Peppol ID: scheme {_GLN} requires a valid 13-digit GLN.")
+        raise InvalidInputError(
+            "'{text}' is not a valid Peppol ID: scheme {gln} requires a valid 13-digit GLN.", text=text, gln=_GLN
+        )
     return f"{match[1]}:{match[2]}"
 
 
@@ -118,7 +123,7 @@ def parse_exemption_code(text: str) -> str:
     code = "".join(text.split()).upper()
     if not _EXEMPTION_CODE.fullmatch(code):
         raise InvalidInputError(
-            f"'{truncate_input(text)}' is not a valid exemption code: expected a VATEX code, such as "
-            "VATEX-FR-FRANCHISE."
+            "'{text}' is not a valid exemption code: expected a VATEX code, such as VATEX-FR-FRANCHISE.",
+            text=truncate_input(text),
         )
     return code

@@ -87,7 +87,9 @@ def request_quote(
         events.parse_event_kind(body)
         events.validate_private_fields(private)
     except ProtocolError as error:
-        raise InvalidInputError(f"Cannot place this order: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            "Cannot place this order: {detail}.", detail=error.detail, problem=error.reason.value
+        ) from error
     thread_id = mailbox.context.env.random_bytes(messages.THREAD_ID_BYTES)
     save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""))
     # The VAT ID may affect the quoted tax. All other private data is sent with the order.

@@ -12,7 +12,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError, truncate_in
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.p2p.messaging.contact import get_contact
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol import validation
@@ -95,7 +95,9 @@ def build_order_filter(
     if side not in set(OrderSide):
         raise InvalidInputError("The side must be 'seller' or 'buyer'.")
     if show not in STATUS_FILTERS:
-        raise InvalidInputError(f"Unknown status filter. Choose one of: {', '.join(STATUS_FILTERS)}.")
+        raise InvalidInputError(
+            "Unknown status filter. Choose one of: {status_filters}.", status_filters=", ".join(STATUS_FILTERS)
+        )
     needle, members = text.strip().casefold(), tx.orders.list_counterparties(side) if text.strip() else []
     matching_members = tuple(
         member_id for member_id in members if needle in catalog.get_member_name(member_id).casefold()
@@ -185,7 +187,9 @@ def submit_order_event(
     order_row = find_order(tx, order, side)
     if step not in MANUAL_EVENTS:
         raise InvalidInputError(
-            f"Unknown order action '{step[:40]}'. Choose one of: {', '.join(sorted(MANUAL_EVENTS))}."
+            "Unknown order action '{step}'. Choose one of: {manual_events}.",
+            step=step[:40],
+            manual_events=", ".join(sorted(MANUAL_EVENTS)),
         )
     mailbox, own_side = MessageBox(tx, context), get_order_side(order_row.side)
     if (
@@ -229,9 +233,9 @@ def find_order(tx: Transaction, text: str, side: str) -> OrderRow:
     """Find an order by number or ID prefix. Raises NotFoundError, or InvalidInputError if ambiguous."""
     matches = [row for row in tx.orders.find_by_reference(text.strip()) if side in ("", row.side)]
     if not matches:
-        raise NotFoundError(f"Order '{truncate_input(text)}' does not exist.")
+        raise NotFoundError("Order '{text}' does not exist.", text=truncate_input(text))
     if len({row.thread_id for row in matches}) > 1:
-        raise InvalidInputError(f"Several orders start with '{text}'. Enter more characters.")
+        raise InvalidInputError("Several orders start with '{text}'. Enter more characters.", text=text)
     return min(matches, key=lambda row: row.side != OrderSide.SELLER)
 
 
@@ -275,7 +279,9 @@ def send_order_event(
                 events.ORDER_MESSAGE_KIND, body, thread_id=thread_id, to=[recipient], seat=sender[-1]
             )
     except ProtocolError as error:
-        raise InvalidInputError(f"Invalid order action: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            "Invalid order action: {detail}.", detail=error.detail, problem=error.reason.value
+        ) from error
     event = next(
         candidate
         for candidate in load_order(mailbox, thread_id).history
@@ -283,7 +289,8 @@ def send_order_event(
     )
     if event.reason is not None:
         raise InvalidInputError(
-            f"This action is not possible now: {_replace_line_numbers(order, event.detail)}.",
+            "This action is not possible now: {order}.",
+            order=_replace_line_numbers(order, event.detail),
             problem=event.reason.value,
         )
 
@@ -300,7 +307,7 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
         transitions.get_next_status(side, kind, order.status)
     except ProtocolError as error:
         raise InvalidInputError(
-            f"This action is not possible now: {error.detail}.", problem=error.reason.value
+            "This action is not possible now: {detail}.", detail=error.detail, problem=error.reason.value
         ) from error
     required, optional = events.EVENT_SCHEMAS[kind]
     _validate_fields(fields, required | optional)
@@ -311,12 +318,14 @@ def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.
     for name, value in fields.items():
         if name not in shapes:
             raise InvalidInputError(
-                f"Invalid input: unknown field '{str(name)[:40]}'.", problem=RejectionReason.WRONG_SHAPE
+                "Invalid input: unknown field '{name}'.", name=str(name)[:40], problem=RejectionReason.WRONG_SHAPE
             )
         try:
             shapes[name](value, name)
         except ProtocolError as error:
-            raise InvalidInputError(f"Invalid input: {error.detail}.", problem=error.reason.value) from error
+            raise InvalidInputError(
+                "Invalid input: {detail}.", detail=error.detail, problem=error.reason.value
+            ) from error
 
 
 def _get_default_fields(
@@ -362,10 +371,10 @@ def _serialize_current_order(mailbox: MessageBox, thread_id: bytes, side: OrderS
 
 
 OPERATIONS = (
-    RpcOperation("order.list", list_orders, is_read_only=True),
-    RpcOperation("order.show", show_order, is_read_only=True),
-    RpcOperation("order.buy", buy_from_member),
-    RpcOperation("order.do", submit_order_event),
-    RpcOperation("order.erase", erase_customer_data),
-    RpcOperation("outbox.list", list_outbox, is_read_only=True),
+    LegacyOperation("order.list", list_orders, is_read_only=True),
+    LegacyOperation("order.show", show_order, is_read_only=True),
+    LegacyOperation("order.buy", buy_from_member),
+    LegacyOperation("order.do", submit_order_event),
+    LegacyOperation("order.erase", erase_customer_data),
+    LegacyOperation("outbox.list", list_outbox, is_read_only=True),
 )

@@ -41,7 +41,9 @@ def verify_order_record(membership: CoopMembership, catalog: CatalogReader, data
     try:
         proof = order_proof.verify_order_proof(data, membership.coop_id)
     except ProtocolError as error:
-        raise InvalidInputError(f"This file is not a valid order record from this co-op: {error.detail}.") from error
+        raise InvalidInputError(
+            "This file is not a valid order record from this co-op: {detail}.", detail=error.detail
+        ) from error
     order = proof.order
     seller, buyer = get_party_member_id(order.seller), get_party_member_id(order.buyer)
     return {

@@ -15,7 +15,7 @@ from coopnode.common.schemas import Json
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.limits import MAX_TEXT_BYTES
 from coopnode.protocol.orders.models import OrderState
@@ -157,12 +157,12 @@ def save_reply(tx: Transaction, _: NodeContext, *, name: str, text: str) -> tupl
     """Save a reply template. It may contain {name}, {number} and {total}."""
     name, text = " ".join(name.split()), text.strip()
     if not name or len(name) > MAX_REPLY_NAME_CHARS:
-        raise InvalidInputError(f"Enter a name of at most {MAX_REPLY_NAME_CHARS} characters.")
+        raise InvalidInputError("Enter a name of at most {limit} characters.", limit=MAX_REPLY_NAME_CHARS)
     if not text or len(text.encode()) > MAX_TEXT_BYTES:
         raise InvalidInputError("The reply is empty or too long.")
     replies = tx.notifications.get_replies()
     if name not in replies and len(replies) >= MAX_SAVED_REPLIES:
-        raise InvalidInputError(f"You already have {MAX_SAVED_REPLIES} saved replies. Remove one first.")
+        raise InvalidInputError("You already have {limit} saved replies. Remove one first.", limit=MAX_SAVED_REPLIES)
     tx.notifications.save_reply(name, text)
     return {"name": name}, PostCommit()
 
@@ -170,7 +170,7 @@ def save_reply(tx: Transaction, _: NodeContext, *, name: str, text: str) -> tupl
 def remove_reply(tx: Transaction, _: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Delete a saved reply."""
     if not tx.notifications.delete_reply(name):
-        raise NotFoundError(f"There is no saved reply named '{truncate_input(name)}'.")
+        raise NotFoundError("There is no saved reply named '{name}'.", name=truncate_input(name))
     return {"name": name}, PostCommit()
 
 
@@ -188,10 +188,10 @@ def render_saved_reply(text: str, order: Json) -> str:
 
 
 OPERATIONS = (
-    RpcOperation("order.pick", get_pick_list, is_read_only=True),
-    RpcOperation("order.seen", mark_order_seen),
-    RpcOperation("order.table", export_orders, is_read_only=True),
-    RpcOperation("reply.list", list_saved_replies, is_read_only=True),
-    RpcOperation("reply.keep", save_reply),
-    RpcOperation("reply.remove", remove_reply),
+    LegacyOperation("order.pick", get_pick_list, is_read_only=True),
+    LegacyOperation("order.seen", mark_order_seen),
+    LegacyOperation("order.table", export_orders, is_read_only=True),
+    LegacyOperation("reply.list", list_saved_replies, is_read_only=True),
+    LegacyOperation("reply.keep", save_reply),
+    LegacyOperation("reply.remove", remove_reply),
 )

@@ -115,8 +115,9 @@ def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, q
         )
         if available is not None and available < requested.get(number, 0):
             raise InvalidInputError(
-                f"Only {available} of '{line.quoted['title']}' left in stock. Accept a lower quantity or update "
-                "your stock first.",
+                "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
+                available=available,
+                title=line.quoted["title"],
                 problem=RejectionReason.TOO_MUCH.value,
             )
 

@@ -127,7 +127,7 @@ def serialize_pending_message(delivery: OutboxEntry, catalog: CatalogReader) -> 
         "next_ms": delivery.next_attempt_ms,
         "tries": delivery.attempts,
         "relayed": delivery.relay_count,
-        "trouble": delivery.last_error,
+        "error_message": delivery.last_error,
     }
 
 

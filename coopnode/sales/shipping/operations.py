@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.storage import Transaction
@@ -23,16 +23,16 @@ def set_shipping_method(tx: Transaction, context: NodeContext, *, way: str, data
     post_commit = own_records.publish_records(
         tx, context, [(POLICY, shipping_terms.derive_shipping_key(way), {"kind": DELIVERY, "name": way, **data})]
     )
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def remove_shipping_method(tx: Transaction, context: NodeContext, *, way: str) -> tuple[Json, PostCommit]:
     """Remove a shipping method."""
     key = shipping_terms.derive_shipping_key(way)
     if own_records.get_own_record(tx, context, POLICY, key) is None:
-        raise NotFoundError(f"Shipping method '{way[:80]}' does not exist.")
+        raise NotFoundError("Shipping method '{way}' does not exist.", way=way[:80])
     post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def list_shipping_methods(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
@@ -42,11 +42,11 @@ def list_shipping_methods(tx: Transaction, context: NodeContext) -> tuple[Json, 
         method = shipping_terms.parse_shipping_terms(key, records.decode_record(POLICY, key, value))
         if method is not None:
             methods.append(method.to_json())
-    return {"ways": methods, **publication_status.get_publication_status(tx, context)}, PostCommit()
+    return {"ways": methods, **publication_status.legacy_publication_status(tx, context)}, PostCommit()
 
 
 OPERATIONS = (
-    RpcOperation("shipping.set", set_shipping_method),
-    RpcOperation("shipping.remove", remove_shipping_method),
-    RpcOperation("shipping.list", list_shipping_methods, is_read_only=True),
+    LegacyOperation("shipping.set", set_shipping_method),
+    LegacyOperation("shipping.remove", remove_shipping_method),
+    LegacyOperation("shipping.list", list_shipping_methods, is_read_only=True),
 )

@@ -9,7 +9,7 @@ from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import POLICY, PROFILE, PROFILE_KEY
 from coopnode.protocol.limits import MAX_KEY_BYTES
@@ -32,15 +32,15 @@ def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, data: 
     post_commit = own_records.publish_records(
         tx, context, [(POLICY, _make_key(name), {"kind": PICKUP_ROUTE_KIND, "name": name, **data})]
     )
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def remove_pickup_route(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
     """Stop offering a pickup route."""
     if own_records.get_own_record(tx, context, POLICY, _make_key(name)) is None:
-        raise NotFoundError(f"There is no pickup route named '{truncate_input(name)}'.")
+        raise NotFoundError("There is no pickup route named '{name}'.", name=truncate_input(name))
     post_commit = own_records.publish_records(tx, context, [(POLICY, _make_key(name), None)])
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def list_pickup_routes(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
@@ -63,7 +63,7 @@ def list_pickup_routes(tx: Transaction, context: NodeContext) -> tuple[Json, Pos
         for record in route_records
         if record["kind"] == PICKUP_ROUTE_KIND and "fee_minor" in record
     ]
-    return {"tours": routes, **publication_status.get_publication_status(tx, context)}, PostCommit()
+    return {"tours": routes, **publication_status.legacy_publication_status(tx, context)}, PostCommit()
 
 
 def _make_key(name: str) -> bytes:
@@ -71,7 +71,7 @@ def _make_key(name: str) -> bytes:
 
 
 OPERATIONS = (
-    RpcOperation("pickup_route.set", set_pickup_route),
-    RpcOperation("pickup_route.remove", remove_pickup_route),
-    RpcOperation("pickup_route.list", list_pickup_routes, is_read_only=True),
+    LegacyOperation("pickup_route.set", set_pickup_route),
+    LegacyOperation("pickup_route.remove", remove_pickup_route),
+    LegacyOperation("pickup_route.list", list_pickup_routes, is_read_only=True),
 )

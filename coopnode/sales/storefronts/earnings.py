@@ -13,7 +13,7 @@ from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.treasury.sales import to_month
 from coopnode.sales.orders.views import serialize_money
 from coopnode.sales.storefronts.sections import resolve_member
@@ -97,6 +97,6 @@ def _summarize_commissions(
 
 
 OPERATIONS = (
-    RpcOperation("storefront.earned", list_commissions, is_read_only=True),
-    RpcOperation("storefront.paid", mark_commissions_paid),
+    LegacyOperation("storefront.earned", list_commissions, is_read_only=True),
+    LegacyOperation("storefront.paid", mark_commissions_paid),
 )

@@ -18,7 +18,7 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.p2p.messaging.handlers import MessageHandler
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog import records
@@ -72,7 +72,7 @@ def grant_license(
             and (request.curator in member_ids or not member_ids)
         ):
             tx.storefronts.set_license_request_status(request.seller, request.curator, LicenseRequestStatus.GRANTED)
-    return {"name": license_name, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"name": license_name, **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def revoke_license(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Json, PostCommit]:
@@ -81,7 +81,7 @@ def revoke_license(tx: Transaction, context: NodeContext, *, name: str) -> tuple
     if own_records.get_own_record(tx, context, POLICY, key) is None:
         raise NotFoundError("You have not granted a license with this name.")
     post_commit = own_records.publish_records(tx, context, [(POLICY, key, None)])
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def list_licenses(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
@@ -143,7 +143,9 @@ def request_license(
     try:
         mailbox.send(LICENSE, body, thread_id=thread_id, to=[messages.make_party_id(seller)])
     except ProtocolError as error:
-        raise InvalidInputError(f"Cannot request the license: {error.detail}.", problem=error.reason.value) from error
+        raise InvalidInputError(
+            "Cannot request the license: {detail}.", detail=error.detail, problem=error.reason.value
+        ) from error
     return {
         "member": seller.hex(),
         "member_name": CatalogReader(tx, context).get_member_name(seller),
@@ -276,9 +278,9 @@ HANDLERS = {LICENSE: MessageHandler(_validate_message, _handle_thread, lambda _:
 
 
 OPERATIONS = (
-    RpcOperation("license.grant", grant_license),
-    RpcOperation("license.revoke", revoke_license),
-    RpcOperation("license.list", list_licenses, is_read_only=True),
-    RpcOperation("license.ask", request_license),
-    RpcOperation("license.refuse", decline_license_request),
+    LegacyOperation("license.grant", grant_license),
+    LegacyOperation("license.revoke", revoke_license),
+    LegacyOperation("license.list", list_licenses, is_read_only=True),
+    LegacyOperation("license.ask", request_license),
+    LegacyOperation("license.refuse", decline_license_request),
 )

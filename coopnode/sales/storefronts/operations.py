@@ -13,7 +13,7 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import SECTION, STOREFRONT
 from coopnode.storage import Transaction
@@ -48,7 +48,7 @@ def set_storefront(
     record |= {field: value for field, value in updates.items() if value is not None}
     record = {field: value for field, value in record.items() if value not in ("", b"")}
     post_commit = own_records.publish_records(tx, context, [(STOREFRONT, slug.encode(), record)])
-    return {"key": slug, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"key": slug, **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def remove_storefront(tx: Transaction, context: NodeContext, *, key: str) -> tuple[Json, PostCommit]:
@@ -60,7 +60,7 @@ def remove_storefront(tx: Transaction, context: NodeContext, *, key: str) -> tup
         if section_key.startswith(f"{key}/".encode())
     ]
     post_commit = own_records.publish_records(tx, context, [(STOREFRONT, key.encode(), None), *deletions])
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def list_own_storefronts(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
@@ -95,7 +95,7 @@ def parse_color(text: str) -> int:
 
 
 OPERATIONS = (
-    RpcOperation("storefront.set", set_storefront),
-    RpcOperation("storefront.remove", remove_storefront),
-    RpcOperation("storefront.list", list_own_storefronts, is_read_only=True),
+    LegacyOperation("storefront.set", set_storefront),
+    LegacyOperation("storefront.remove", remove_storefront),
+    LegacyOperation("storefront.list", list_own_storefronts, is_read_only=True),
 )

@@ -17,7 +17,7 @@ from coopnode.common.text import slugify
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import RpcOperation
+from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog.records import SECTION
 from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.sales.cart.seller_terms import SellerTerms
@@ -89,7 +89,7 @@ def remove_section(tx: Transaction, context: NodeContext, *, front: str, section
     """Delete a section from a storefront."""
     key = require_section(tx, context, front, section).key
     post_commit = own_records.publish_records(tx, context, [(SECTION, f"{front}/{key}".encode(), None)])
-    return publication_status.get_publication_status(tx, context), post_commit
+    return publication_status.legacy_publication_status(tx, context), post_commit
 
 
 def add_section_item(
@@ -108,13 +108,15 @@ def add_section_item(
     listing, name = _require_listing(tx, context, seller, sku), CatalogReader(tx, context).get_member_name(seller)
     if SellerTerms(tx, context, seller).get_commission_bp(context.member_id, sku, listing) is None:
         raise InvalidInputError(
-            f"{name} has not licensed this product to you. Request a license first.", problem=UNLICENSED
+            "{name} has not licensed this product to you. Request a license first.", name=name, problem=UNLICENSED
         )
     row = [seller, sku, packs, text.strip()]
     items = [row if item[:2] == row[:2] else item for item in existing.items]  # keep its position
     items += [] if row in items else [row]
     if len(items) > MAX_SECTION_ITEMS:
-        raise InvalidInputError(f"A section can hold at most {MAX_SECTION_ITEMS} products. Create another section.")
+        raise InvalidInputError(
+            "A section can hold at most {limit} products. Create another section.", limit=MAX_SECTION_ITEMS
+        )
     return _save_section(tx, context, front, StorefrontSection(existing.key, {**existing.record, "goods": items}))
 
 
@@ -158,7 +160,9 @@ def _require_listing(tx: Transaction, context: NodeContext, seller: bytes, sku: 
     listing = SellerTerms(tx, context, seller).get_listing(sku)
     if listing is None:
         raise NotFoundError(
-            f"{CatalogReader(tx, context).get_member_name(seller)} has no product with SKU '{truncate_input(sku)}'."
+            "{seller} has no product with SKU '{sku}'.",
+            seller=CatalogReader(tx, context).get_member_name(seller),
+            sku=truncate_input(sku),
         )
     return listing
 
@@ -177,7 +181,7 @@ def _save_section(
     post_commit = own_records.publish_records(
         tx, context, [(SECTION, f"{storefront_key}/{section.key}".encode(), dict(section.record))]
     )
-    return {"section": section.key, **publication_status.get_publication_status(tx, context)}, post_commit
+    return {"section": section.key, **publication_status.legacy_publication_status(tx, context)}, post_commit
 
 
 def _make_key(storefront_key: str, name: str) -> str:
@@ -189,9 +193,9 @@ def _make_key(storefront_key: str, name: str) -> str:
 
 
 OPERATIONS = (
-    RpcOperation("section.list", list_sections, is_read_only=True),
-    RpcOperation("section.set", set_section),
-    RpcOperation("section.remove", remove_section),
-    RpcOperation("section.put", add_section_item),
-    RpcOperation("section.take", remove_section_item),
+    LegacyOperation("section.list", list_sections, is_read_only=True),
+    LegacyOperation("section.set", set_section),
+    LegacyOperation("section.remove", remove_section),
+    LegacyOperation("section.put", add_section_item),
+    LegacyOperation("section.take", remove_section_item),
 )

@@ -88,7 +88,9 @@ def parse_list(text: str, max_items: int = MAX_LINES) -> list[ShoppingListLine]:
 
 
 def _too_long_error() -> InvalidInputError:
-    return InvalidInputError(f"This list is too long. The limit is {MAX_LINES:,} lines and {MAX_BYTES:,} bytes.")
+    return InvalidInputError(
+        "This list is too long. The limit is {limit:,} lines and {limit2:,} bytes.", limit=MAX_LINES, limit2=MAX_BYTES
+    )
 
 
 def _parse_bracketed_factors(bracketed: str) -> Sequence[QuantityFactor]:

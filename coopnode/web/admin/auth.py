@@ -117,11 +117,11 @@ class AdminAuth:
         """Run an RPC operation, as the CLI does."""
         operation, context = require_operation(name), self.node.context
         if operation.is_read_only:
-            result, _unused = await self.node.read(operation.run, context, **arguments)
+            result, _unused = await self.node.read(operation.run_legacy, context, **arguments)
             return result
 
         def run(tx: Transaction) -> tuple[Json, PostCommit]:
-            return operation.run(tx, context, **arguments)
+            return operation.run_legacy(tx, context, **arguments)
 
         return await self.node.run_action(run)
 

@@ -32,23 +32,23 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             shop = catalog.get_member(node.context.member_id)
-            rooms = require_operation("room.list").run(tx, node.context)[0]["rooms"]
+            rooms = require_operation("room.list").run_legacy(tx, node.context)[0]["rooms"]
             return {
                 "shop": shop,
-                "orders": require_operation("order.list").run(
+                "orders": require_operation("order.list").run_legacy(
                     tx, node.context, waiting=True, limit=MAX_DASHBOARD_ITEMS
                 )[0],
                 "waiting": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
                 "linked": peer_count,
                 "others": max(0, catalog.get_coverage()["members"] - 1),
-                "publication": publication_status.get_publication_status(tx, node.context),
+                "publication": publication_status.legacy_publication_status(tx, node.context),
                 "notes": publication_status.list_feed_warnings(tx),
                 "rooms": [room for room in rooms if room["waits_for"] or room["news"]][:MAX_DASHBOARD_ITEMS],
                 "answers": sum(
                     response["room"] is None and response["is_wanted"]
-                    for response in require_operation("rfq.answers").run(tx, node.context)[0]["answers"]
+                    for response in require_operation("rfq.answers").run_legacy(tx, node.context)[0]["answers"]
                 ),
-                "wishes": len(require_operation("license.list").run(tx, node.context)[0]["wishes"]),
+                "wishes": len(require_operation("license.list").run_legacy(tx, node.context)[0]["wishes"]),
             }
 
         return await admin.render_page(request, "admin/dashboard.html", build)

@@ -9,6 +9,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.protocol.catalog.discounts import CRITERION, MEMBERS
 from coopnode.protocol.governance import parameters
@@ -46,7 +47,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 },
                 "others": [member for member in catalog.list_members() if member["member"] != me],
                 "criteria": parameters.get_criteria(node.context.require_membership().roster.policy),
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         return await admin.render_page(request, "admin/discounts.html", build, status=status)
@@ -66,7 +67,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 **{name: form.get(name, "") for name in TEXT_FIELDS},
             )
         except NodeError as error:
-            return await render(request, form, str(error), 400)
+            return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="discount")
 
     async def remove_discount(_: web.Request, form: Form) -> web.StreamResponse:

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, translate_message
 from coopnode.common.schemas import Json
 from coopnode.inventory.feeds.models import FeedKind, MissingProductPolicy
 from coopnode.inventory.feeds.run_log import FeedTrigger
@@ -38,7 +38,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         values = {
             **result,
             "one": fields,
-            "trouble": error_message,
+            "error_message": error_message,
             "kinds": get_source_labels(),
             "missing": get_missing_policy_labels(),
         }
@@ -51,7 +51,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             # The browser may be remote, so it must not gain access to this machine's files or local network.
             await admin.run_operation("feed.add", secret=form.get("secret", "").strip(), near=False, **fields)
         except NodeError as error:
-            return await render_list(request, form, str(error), 400)
+            return await render_list(request, form, translate_message(error), 400)
         node.feeds.wake(fields["name"], FeedTrigger.MANUAL)
         return see_other(f"{FEEDS_PATH}/{fields['name']}", done="reading")
 

@@ -11,6 +11,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.goal_rooms import calendar, guest_links
 from coopnode.node.registry import require_operation
@@ -33,13 +34,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         request: web.Request, form: Form, error_message: str, status: int = 200
     ) -> web.StreamResponse:
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            guests = require_operation("room.guests").run(tx, node.context)[0]["guests"]
+            guests = require_operation("room.guests").run_legacy(tx, node.context)[0]["guests"]
             return {
-                "rooms": require_operation("room.list").run(tx, node.context)[0]["rooms"],
+                "rooms": require_operation("room.list").run_legacy(tx, node.context)[0]["rooms"],
                 "typed": form,
                 "ticked": goal_room_forms.parse_invitees(form),
                 "others": goal_room_forms.list_member_choices(catalog, node.context, node.context.member_id.hex()),
-                "trouble": error_message,
+                "error_message": error_message,
                 "dates_path": calendar.get_calendar_path(tx, node.context),
                 "guests": guests,
                 "link_of": find_guest_link(tx, guests, request.query.get("link", "")),
@@ -63,7 +64,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "room.open", title=title, invite=goal_room_forms.parse_invitees(form), goal=goal
             )
         except NodeError as error:
-            return await render_list(request, form, str(error), 400)
+            return await render_list(request, form, translate_message(error), 400)
         return see_other(f"{PATH}/{result['room']}")
 
     async def show_room(request: web.Request) -> web.StreamResponse:
@@ -90,7 +91,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await node.run_action(lambda tx: goal_room_forms.perform_form_action(tx, node.context, room, form))
         except NodeError as error:
-            return await render_room(request, form, str(error), 400)
+            return await render_room(request, form, translate_message(error), 400)
         return goal_room_forms.redirect_to_result(f"{PATH}/{room}", form)
 
     async def invite(request: web.Request, form: Form) -> web.StreamResponse:
@@ -100,7 +101,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             result = await admin.run_operation("room.invite", room=room, **fields, without_talk="without_talk" in form)
         except NodeError as error:
-            return await render_room(request, {**form, "act": "invite"}, str(error), 400)
+            return await render_room(request, {**form, "act": "invite"}, translate_message(error), 400)
         if result["link"]:
             return goal_room_forms.redirect_to_private_link(f"{PATH}/{room}", result["seat"])
         return goal_room_forms.redirect_to_result(f"{PATH}/{room}", {"act": "remove"})
@@ -112,7 +113,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             result = await admin.run_operation("room.link", room=room, guest=form.get("guest", ""))
         except NodeError as error:
             return await (
-                render_list(request, {}, str(error), 400) if from_list else render_room(request, {}, str(error), 400)
+                render_list(request, {}, translate_message(error), 400)
+                if from_list
+                else render_room(request, {}, translate_message(error), 400)
             )
         if from_list:
             return web.Response(status=303, headers={"Location": f"{PATH}?link={room}-{result['seat']}#link"})
@@ -137,7 +140,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("room.forget", room=request.match_info["room"])
         except NodeError as error:
-            return await render_room(request, {}, str(error), 400)
+            return await render_room(request, {}, translate_message(error), 400)
         return see_other(PATH, done="gone")
 
     yield admin.page_route(PATH, list_rooms)

@@ -10,7 +10,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import ballot_status
@@ -71,7 +71,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "kind": proposal_form,
                 "rule": rules.get(proposal_form.decision),
                 "one": values,
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         return await admin.render_page(request, "admin/new_proposal.html", build, status=400 if error_message else 200)
@@ -98,7 +98,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "vote.propose", **arguments, **(await admin.node.read(get_proposal_form)).to_arguments(form)
             )
         except (NodeError, ProtocolError) as error:
-            return await render(request, form, str(error))
+            return await render(request, form, translate_message(error))
         return _redirect_to_proposal(proposal["id"], "proposed")
 
     yield admin.form_route("/admin/votes/{id:[0-9a-f]+}/ballot", cast_ballot)
@@ -155,14 +155,14 @@ def _parse_ballot(proposal: Json, form: Form) -> Any:
         return text + form.get("unit", "")[:1] if re.fullmatch(r"[0-9]+([.,][0-9]+)?", text) else text
     values = [form.get(f"choice{index}", "").strip() for index in range(len(options))]
     if not all(value == "" or (value.isdecimal() and len(value) < 4) for value in values):
-        raise NodeError(_("Enter whole numbers only."))
+        raise NodeError("Enter whole numbers only.")
     if not any(values):
         return ABSTAIN
     if method != "ranked":
         return [int(value or 0) for value in values]
     ranks = {index: int(value) for index, value in enumerate(values) if value}
     if len(set(ranks.values())) < len(ranks):
-        raise NodeError(_("Two options have the same rank. Give each a different number."))
+        raise NodeError("Two options have the same rank. Give each a different number.")
     return sorted(ranks, key=lambda index: ranks[index])
 
 

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.node.registry import require_operation
 from coopnode.storage import Transaction
@@ -38,10 +38,10 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 for member_id in (membership.roster.current if membership else ())
                 if member_id != context.member_id
             ]
-            group_buys = require_operation("group_buy.list").run(tx, context)[0]["pools"]
+            group_buys = require_operation("group_buy.list").run_legacy(tx, context)[0]["pools"]
             for group_buy in group_buys:
                 if group_buy["is_mine"] and group_buy["pool"] == request.query.get("pool"):
-                    group_buy |= require_operation("group_buy.show").run(tx, context, pool=group_buy["pool"])[0]
+                    group_buy |= require_operation("group_buy.show").run_legacy(tx, context, pool=group_buy["pool"])[0]
             return {
                 "pools": group_buys,
                 "others": sorted(
@@ -49,7 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     key=lambda choice: choice[0].casefold(),
                 ),
                 "one": fields | {"may_leave": "may_leave" in form},
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         return await admin.render_page(request, "admin/group_buys.html", build, status=status)
@@ -61,7 +61,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             numbers = {name: _parse_int(form.get(name, ""), default) for name, default in NUMBER_DEFAULTS.items()}
             await admin.run_operation("group_buy.open", **texts, **numbers, may_leave="may_leave" in form)
         except NodeError as error:
-            return await render(request, form, str(error), 400)
+            return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="told")
 
     async def join_group_buy(request: web.Request, form: Form) -> web.StreamResponse:
@@ -71,7 +71,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "group_buy.join", pool=form.get("pool", ""), pieces=_parse_int(form.get("pieces", ""), 0)
             )
         except NodeError as error:
-            return await render(request, {}, str(error), 400)
+            return await render(request, {}, translate_message(error), 400)
         return see_other(PATH, done="joined")
 
     async def leave_group_buy(request: web.Request, form: Form) -> web.StreamResponse:
@@ -79,7 +79,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("group_buy.leave", pool=form.get("pool", ""))
         except NodeError as error:
-            return await render(request, {}, str(error), 400)
+            return await render(request, {}, translate_message(error), 400)
         return see_other(PATH, done="left")
 
     async def close_group_buy(request: web.Request, form: Form) -> web.StreamResponse:
@@ -87,7 +87,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("group_buy.close", pool=form.get("pool", ""), off="off" in form)
         except NodeError as error:
-            return await render(request, {}, str(error), 400)
+            return await render(request, {}, translate_message(error), 400)
         return see_other(PATH, done="closed")
 
     yield admin.page_route(PATH, list_group_buys)
@@ -103,5 +103,5 @@ def _parse_int(text: str, default: int) -> int:
     if not digits:
         return default
     if not (digits.isascii() and digits.isdigit() and len(digits) <= _MAX_DIGITS):
-        raise InvalidInputError(_("Enter a whole number, such as 6."))
+        raise InvalidInputError("Enter a whole number, such as 6.")
     return int(digits)

@@ -9,6 +9,7 @@ from aiohttp import web
 
 from coopnode.common import i18n
 from coopnode.common.errors import NodeError, NotFoundError
+from coopnode.common.i18n import translate_message
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/guides"
@@ -38,7 +39,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "one": {name: form.get(name, "") for name in (*TEXT_FIELDS, "for_members")},
             "was": form.get("was", ""),
             "after_ms": form.get("after_ms", "0"),
-            "trouble": error_message,
+            "error_message": error_message,
         }
         return await admin.render_page(request, "admin/guide_editor.html", lambda *_: values, status=status)
 
@@ -58,7 +59,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             if error.problem == "changed":  # edit conflict: saving again overwrites the current version
                 latest_ms = await get_latest_version_ms(fields["name"], fields["language"])
                 form = {**form, **base_version_fields(fields["language"], latest_ms)}
-            return await render(request, form, str(error), 400)
+            return await render(request, form, translate_message(error), 400)
         return see_other(f"/guides/{quote(saved['name'])}", language=saved["language"])
 
     async def get_latest_version_ms(name: str, language: str) -> int:
@@ -73,7 +74,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("guide.remove", name=form.get("name", ""), language=form.get("language", ""))
         except NodeError as error:
-            return await render(request, {"language": i18n.get_locale()}, str(error), 400)
+            return await render(request, {"language": i18n.get_locale()}, translate_message(error), 400)
         return see_other(PATH, done="gone")
 
     yield admin.page_route(PATH, show_editor)

@@ -13,7 +13,6 @@ import aiohttp
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.common.i18n import _
 from coopnode.common.images import MAX_IMAGE_BYTES
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
@@ -82,7 +81,7 @@ async def _receive_upload(request: web.Request, session_token: str) -> tuple[str
     """Return the form's `sku` field and file contents. The CSRF token must precede the file."""
     form: dict[str, str] = {}
     if not request.content_type.startswith("multipart/"):
-        raise InvalidInputError(_("Choose a file first."))
+        raise InvalidInputError("Choose a file first.")
     async for part in await request.multipart():
         if not isinstance(part, aiohttp.BodyPartReader):
             continue
@@ -98,4 +97,4 @@ async def _receive_upload(request: web.Request, session_token: str) -> tuple[str
         if data:
             return form.get("sku", ""), bytes(data)
     csrf.check_csrf_token(session_token, form)
-    raise InvalidInputError(_("Choose a file first."))
+    raise InvalidInputError("Choose a file first.")

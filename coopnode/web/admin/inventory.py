@@ -17,7 +17,7 @@ from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import Message, translate_message
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.inventory.importers import fields
@@ -62,7 +62,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             try:
                 product_info = await look_up_gtin(gtin)
             except InvalidInputError as error:
-                return await render_listing_form(request, defaults, is_new=True, error_message=str(error), status=400)
+                return await render_listing_form(
+                    request, defaults, is_new=True, error_message=translate_message(error), status=400
+                )
             return await render_listing_form(
                 request, defaults | _prefill_from_product(product_info), is_new=True, product_info=product_info
             )
@@ -92,7 +94,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return {
                 "one": form_values,
                 "is_new": is_new,
-                "trouble": error_message,
+                "error_message": error_message,
                 "shown": listing,
                 "found": product_info,
             }
@@ -106,13 +108,13 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             before = {} if is_new else (await admin.run_operation("stock.show", sku=sku))["listing"]
             if is_new and sku and await _listing_exists(admin, sku):
-                raise InvalidInputError(_("You already have a product with this SKU."))
+                raise InvalidInputError("You already have a product with this SKU.")
             listing = _parse_listing_form(form, before)
             quantity = form.get("quantity", "").strip()
             stock = parse_stock_quantity(quantity) if quantity else {}
             await admin.run_operation("stock.add", sku=sku or slugify(listing["title"]), listing=listing, **stock)
         except (NodeError, ParseError) as error:
-            error_message = f"{str(error)[:1].upper()}{str(error)[1:].rstrip('.')}."
+            error_message = Message("{reason:sentence}", reason=error).translate()
             return await render_listing_form(
                 request, dict(form), is_new=is_new, error_message=error_message, status=400
             )
@@ -151,7 +153,7 @@ def parse_stock_quantity(text: str) -> dict[str, Any]:
     try:
         return {"quantity_milli": money.parse_quantity(text.strip())}
     except ParseError as error:
-        raise InvalidInputError(_("Enter the stock quantity as a number, such as 12 or 2.5.")) from error
+        raise InvalidInputError("Enter the stock quantity as a number, such as 12 or 2.5.") from error
 
 
 def _to_form_values(item: Json) -> Json:
@@ -225,7 +227,7 @@ def _parse_listing_form(form: Form, before: Json) -> Json:
         listing["tax_included"] = False  # the price excludes tax, but the rate is not specified
     attributes = [line.partition(":") for line in values["attributes"].splitlines() if line.strip()]
     if not all(colon and name.strip() and value.strip() for name, colon, value in attributes):
-        raise InvalidInputError(_("Enter one attribute per line, such as “Color: red”."))
+        raise InvalidInputError("Enter one attribute per line, such as “Color: red”.")
     if attributes:
         listing["attributes"] = {name.strip(): value.strip() for name, _colon, value in attributes}
     return listing

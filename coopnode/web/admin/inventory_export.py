@@ -27,7 +27,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Download all of the member's listings in the given `format`."""
         export_format = FORMATS.get(request.query.get("format", "csv"))
         if export_format is None:
-            raise InvalidInputError(f"Unknown format. Available formats: {', '.join(FORMATS)}.")
+            raise InvalidInputError("Unknown format. Available formats: {formats}.", formats=", ".join(FORMATS))
         with tempfile.TemporaryDirectory() as temp_dir:
             file = Path(temp_dir) / f"stock{export_format.extension}"
             await node.read(export_operations.export_inventory, node.context, file=str(file), form=export_format.name)

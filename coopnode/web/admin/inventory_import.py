@@ -17,6 +17,7 @@ from aiohttp import web
 
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.i18n import Message, translate_message
 from coopnode.common.schemas import Json
 from coopnode.inventory.importers import column_mapping
 from coopnode.inventory.importers import pipeline as import_pipeline
@@ -30,7 +31,14 @@ _CHUNK_BYTES = 256 * 1024
 _MAX_FIELD_BYTES = 200
 _UPLOAD_TIMEOUT_S = 15 * 60
 """Limits how long one upload can block others."""
-_DEFAULT_CONTEXT: Json = {"report": None, "trouble": "", "imported": False, "found": None, "columns": None, "file": ""}
+_DEFAULT_CONTEXT: Json = {
+    "report": None,
+    "error_message": "",
+    "imported": False,
+    "found": None,
+    "columns": None,
+    "file": "",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +83,9 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                     file, form = await _receive_upload(request, admin.get_session_token(request), get_upload_dir())
             except (InvalidInputError, UnreadableFileError, TimeoutError) as error:
                 await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
-                return await render(request, {"trouble": str(error) or i18n._("Please upload the file again.")}, 400)
+                return await render(
+                    request, {"error_message": translate_message(error) or i18n._("Please upload the file again.")}, 400
+                )
             return await process_file(request, file, UploadOptions.from_form(form))
 
     async def continue_import(request: web.Request, form: Form) -> web.StreamResponse:
@@ -86,15 +96,15 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def continue_locked(request: web.Request, form: Form) -> web.StreamResponse:
         file = next(iter(get_upload_dir().glob("*")), None)
         if file is None or file.name != form.get("file"):
-            return await render(request, {"trouble": i18n._("Please upload the file again.")}, 400)
+            return await render(request, {"error_message": i18n._("Please upload the file again.")}, 400)
         if "column-0" in form:
             try:
                 await asyncio.to_thread(_save_column_mapping, admin, file, form)
             except ParseError as error:
-                error_message = f"{str(error)[:1].upper()}{str(error)[1:]}."
+                error_message = Message("{reason:sentence}", reason=error).translate()
                 return await render(
                     request,
-                    {**await asyncio.to_thread(_get_column_mapping, admin, file), "trouble": error_message},
+                    {**await asyncio.to_thread(_get_column_mapping, admin, file), "error_message": error_message},
                     400,
                 )
         return await process_file(request, file, UploadOptions.from_form(form))
@@ -110,7 +120,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return await render(request, await asyncio.to_thread(_get_column_mapping, admin, file))
         except (InvalidInputError, UnreadableFileError) as error:
             await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
-            return await render(request, {"trouble": str(error)}, 400)
+            return await render(request, {"error_message": translate_message(error)}, 400)
         if values["imported"]:
             await asyncio.to_thread(_remove_upload_dir, get_upload_dir())
         return await render(request, values)
@@ -195,7 +205,7 @@ async def _receive_upload(request: web.Request, session_token: str, upload_dir: 
     form: dict[str, str] = {}
     file: Path | None = None
     if not request.content_type.startswith("multipart/"):
-        raise InvalidInputError(i18n._("Choose a file first."))
+        raise InvalidInputError("Choose a file first.")
     async for part in await request.multipart():
         if not isinstance(part, aiohttp.BodyPartReader):
             continue
@@ -212,11 +222,9 @@ async def _receive_upload(request: web.Request, session_token: str, upload_dir: 
             while data := await part.read_chunk(_CHUNK_BYTES):
                 size += len(data)
                 if size > MAX_FILE_BYTES:
-                    raise InvalidInputError(
-                        i18n._("This file is too large to upload. Import it with `coopnode stock import`.")
-                    )
+                    raise InvalidInputError("This file is too large to upload. Import it with `coopnode stock import`.")
                 output.write(data)
     csrf.check_csrf_token(session_token, form)
     if file is None:
-        raise InvalidInputError(i18n._("Choose a file first."))
+        raise InvalidInputError("Choose a file first.")
     return file, form

@@ -39,7 +39,12 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             if form is None
             else {name: form.get(name, "") for name in (*TEXT_FIELDS, "days", "automatic", "exports")}
         )
-        values = {"one": fields, "seller": settings["seller"], "lacks": settings["lacks"], "trouble": error_message}
+        values = {
+            "one": fields,
+            "seller": settings["seller"],
+            "lacks": settings["lacks"],
+            "error_message": error_message,
+        }
         return await admin.render_page(request, "admin/invoice_settings.html", lambda *_: values, status=status)
 
     async def save_settings(request: web.Request, form: Form) -> web.StreamResponse:
@@ -52,7 +57,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("invoice_settings.set", data=settings)
         except NodeError as error:
-            return await render(request, form, translate_message(str(error)), 400)
+            return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="saved")
 
     async def show_document(request: web.Request) -> web.StreamResponse:

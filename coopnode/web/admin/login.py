@@ -42,7 +42,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "is_good": bool(token) and sessions.is_valid_login_token(tx, token, node.context.env.now_ms()),
                 "has_passphrase": sessions.has_passphrase(tx),
                 "to": _get_safe_next_path(request.query.get("to", "")),
-                "trouble": error_message,
+                "error_message": error_message,
                 "hosted_as": _get_tenant_name(node.context.config),
                 "is_open": _is_insecure_connection(request, node.context.config.public_url),
             }

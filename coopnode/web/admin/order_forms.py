@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, ParseError
-from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.web.admin.auth import Form
 
@@ -26,7 +25,7 @@ def parse_event_data(form: Form) -> Json:
         try:
             data["amount_minor"] = money.parse_amount(form["amount"], form.get("currency", ""))
         except ParseError as error:
-            raise InvalidInputError(f"{str(error)[:1].upper()}{str(error)[1:].rstrip('.')}.") from error
+            raise InvalidInputError("{reason:sentence}", reason=error) from error
     rows = [
         (_parse_int(name.removeprefix(QUANTITY_PREFIX)), _parse_int(text.strip() or "0"))
         for name, text in form.items()
@@ -35,11 +34,11 @@ def parse_event_data(form: Form) -> Json:
     if rows:
         data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
         if not data["lines"]:
-            raise InvalidInputError(_("Select at least one item."))
+            raise InvalidInputError("Select at least one item.")
     return data
 
 
 def _parse_int(text: str) -> int:
     if not (text.isascii() and text.isdigit() and len(text) <= 9):
-        raise InvalidInputError(_("Enter the quantity as a whole number."))
+        raise InvalidInputError("Enter the quantity as a whole number.")
     return int(text)

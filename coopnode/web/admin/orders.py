@@ -61,7 +61,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             "order": order,
             "replies": replies,
             "written": form.get("text") or pick_lists.render_saved_reply(selected, order),
-            "trouble": error_message,
+            "error_message": error_message,
             "is_fetched": (order["delivery"] or {}).get("way") == ShippingKind.PICKUP or bool(order["fetched_by"]),
         }
         return await admin.render_page(request, "admin/order.html", lambda *_: values, status=status)
@@ -77,7 +77,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             )
         except NodeError as error:
             return await render_order(
-                request, form, order_labels.describe_action_error(error.problem) or translate_message(str(error)), 400
+                request, form, order_labels.describe_action_error(error.problem) or translate_message(error), 400
             )
         return see_other(f"{PATH}/{order}", side=form.get("side", ""), done="stepped")
 
@@ -123,7 +123,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         result = await admin.run_operation("reply.list")
         name = request.query.get("name", "")
         selected = next((reply for reply in result["replies"] if reply["name"] == name), {"name": "", "text": ""})
-        values: Json = {**result, "one": {**selected, **form}, "trouble": error_message}
+        values: Json = {**result, "one": {**selected, **form}, "error_message": error_message}
         return await admin.render_page(request, "admin/saved_replies.html", lambda *_: values, status=status)
 
     async def save_reply(request: web.Request, form: Form) -> web.StreamResponse:
@@ -133,7 +133,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "reply.keep", name=form.get("name", ""), text=form.get("text", "").replace("\r\n", "\n")
             )
         except NodeError as error:
-            return await render_replies(request, form, str(error), 400)
+            return await render_replies(request, form, translate_message(error), 400)
         return see_other(f"{PATH}/replies", done="text")
 
     async def remove_reply(_: web.Request, form: Form) -> web.StreamResponse:

@@ -9,7 +9,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.goal_rooms import testimonial_operations
 from coopnode.shopping import opening_hours
@@ -35,7 +35,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             values = _to_form_values(member["profile"], member["name"]) if form is None else dict(form)
             return {
                 "one": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
-                "trouble": error_message,
+                "error_message": error_message,
                 **testimonial_operations.serialize_received_testimonials(tx, admin.node.context, catalog),
             }
 
@@ -46,7 +46,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("profile.set", profile=_parse_form(form))
         except NodeError as error:
-            return await render(request, form, str(error), 400)
+            return await render(request, form, translate_message(error), 400)
         return see_other(f"/members/{admin.node.context.member_id.hex()}")
 
     async def publish_testimonial(_: web.Request, form: Form) -> web.StreamResponse:
@@ -88,6 +88,6 @@ def _parse_form(form: Form) -> Json:
         try:
             latitude, longitude = (int(Decimal(part.strip()) * DEGREE_E7) for part in coordinates.split(","))
         except (ValueError, InvalidOperation, OverflowError):
-            raise InvalidInputError(_("Enter the location as coordinates, such as 47.05123, 8.30590.")) from None
+            raise InvalidInputError("Enter the location as coordinates, such as 47.05123, 8.30590.") from None
         profile["place"] = {"lat_e7": latitude, "lon_e7": longitude}
     return profile

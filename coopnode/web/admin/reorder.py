@@ -8,7 +8,7 @@ from aiohttp import web
 
 from coopnode.catalog.models import SearchQuery
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import translate_message
 from coopnode.shopping.models import ShoppingList
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 from coopnode.web.admin.inventory import parse_stock_quantity
@@ -31,7 +31,7 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
         sku = request.query.get("sku", "")
         rule = submitted or next((listing for listing in result["articles"] if listing["sku"] == sku), {"sku": sku})
         fields = {name: rule.get(name, "") for name in ("sku", "point", "lot", "line")}
-        values = {**result, "matches": matches, "one": fields, "trouble": error_message}
+        values = {**result, "matches": matches, "one": fields, "error_message": error_message}
         return await admin.render_page(request, "admin/reorder.html", lambda *_unused: values, status=status)
 
     async def show_low_stock(request: web.Request) -> web.StreamResponse:
@@ -43,12 +43,12 @@ def create_routes(admin: AdminAuth, shopping: ShoppingService) -> Iterator[web.R
         try:
             quantity = form.get("lot", "").strip() or "1"
             if not (quantity.isascii() and quantity.isdigit() and len(quantity) <= 9):
-                raise InvalidInputError(_("Enter the reorder quantity as a whole number."))
+                raise InvalidInputError("Enter the reorder quantity as a whole number.")
             point_milli = parse_stock_quantity(form.get("point", ""))["quantity_milli"]
             rule = {"point_milli": point_milli, "lot": int(quantity), "line": form.get("line", "").strip()}
             await admin.run_operation("reorder.set", sku=form.get("sku", "").strip(), **rule)
         except NodeError as error:
-            return await render(request, form, str(error), 400)
+            return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="watched")
 
     async def remove_reorder_rule(_: web.Request, form: Form) -> web.StreamResponse:

@@ -29,7 +29,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the responses that the member has received and sent."""
 
         def build(tx: Transaction, _shelf: CatalogReader) -> Json:
-            return require_operation("rfq.answers").run(tx, admin.node.context)[0]
+            return require_operation("rfq.answers").run_legacy(tx, admin.node.context)[0]
 
         return await admin.render_page(request, "admin/rfq_responses.html", build)
 
@@ -38,7 +38,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         names = ("text", "purpose", "where", "budget", "kind")
         days = form.get("days", "").strip() or "30"
         if not (days.isascii() and days.isdigit() and len(days) < 5):
-            raise InvalidInputError(_("Enter the number of days as a whole number, such as 30."))
+            raise InvalidInputError("Enter the number of days as a whole number, such as 30.")
         fields = {name: form.get(name, "") for name in names}
         await admin.run_operation("rfq.add", what=form.get("what", ""), days=int(days), **fields)
         return see_other("/rfqs", done="told")

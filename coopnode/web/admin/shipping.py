@@ -8,7 +8,7 @@ from aiohttp import web
 
 from coopnode.common import money
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
@@ -34,7 +34,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await admin.render_page(
             request,
             "admin/shipping.html",
-            lambda *_: {**result, "one": fields, "trouble": error_message},
+            lambda *_: {**result, "one": fields, "error_message": error_message},
             status=status,
         )
 
@@ -43,7 +43,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("shipping.set", way=form.get("name", ""), data=_parse_form(form))
         except (NodeError, ParseError) as error:
-            error_message = f"{str(error)[:1].upper()}{str(error)[1:].rstrip('.')}."
+            error_message = Message("{reason:sentence}", reason=error).translate()
             return await render(request, form, error_message, 400)
         return see_other(PATH, done="saved")
 
@@ -78,14 +78,14 @@ def _parse_form(form: Form) -> Json:
     values = {name: form.get(name, "").strip() for name in FIELDS}
     fields: Json = {"currency": values["currency"].upper() or "EUR"}
     if not values["fee"]:
-        raise InvalidInputError(_("Enter the shipping rate, or 0 for free shipping."))
+        raise InvalidInputError("Enter the shipping rate, or 0 for free shipping.")
     for name in ("fee", "free_from", "minimum"):
         if values[name]:
             fields[f"{name}_minor"] = money.parse_price(values[name], fields["currency"])
     if values["within_km"]:
         within_m = money.parse_quantity(values["within_km"])
         if not 0 < within_m <= MAX_DISTANCE_KM * 1_000:
-            raise InvalidInputError(_("Enter the distance in kilometers, such as 8 or 2.5."))
+            raise InvalidInputError("Enter the distance in kilometers, such as 8 or 2.5.")
         fields["within_m"] = within_m
     countries = [value.strip().upper() for value in values["countries"].split(",") if value.strip()]
     if countries:
@@ -93,6 +93,6 @@ def _parse_form(form: Form) -> Json:
     days = [values["days_least"] or values["days_most"], values["days_most"] or values["days_least"]]
     if any(days):
         if not all(value.isascii() and value.isdigit() and len(value) < 4 for value in days):
-            raise InvalidInputError(_("Enter the number of days as a whole number."))
+            raise InvalidInputError("Enter the number of days as a whole number.")
         fields["days"] = sorted(map(int, days))
     return fields

@@ -13,7 +13,7 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogReader
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.common.i18n import _, translate_message
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance import parsing as governance_parsing
@@ -43,7 +43,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             **await admin.run_operation("license.list"),
             **await admin.run_operation("storefront.earned"),
             "one": {name: form.get(name, "") for name in LICENSE_FIELDS},
-            "trouble": error_message,
+            "error_message": error_message,
         }
         return await admin.render_page(request, "admin/storefronts.html", lambda *_: values, status=status)
 
@@ -55,7 +55,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             logo = b"" if "front_plain" in form else None
             saved = await admin.run_operation("storefront.set", **values, color=color, logo=logo)
         except NodeError as error:
-            return await render_overview(request, form, translate_message(str(error)), 400)
+            return await render_overview(request, form, translate_message(error), 400)
         return see_other(f"{PATH}/{saved['key']}" if values["key"] else f"/shop/{saved['key']}")
 
     async def remove_storefront(_: web.Request, form: Form) -> web.StreamResponse:
@@ -71,7 +71,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "license.grant", name=form.get("name", ""), members=members, data=_parse_license_form(form)
             )
         except NodeError as error:
-            return await render_overview(request, form, translate_message(str(error)), 400)
+            return await render_overview(request, form, translate_message(error), 400)
         return see_other(PATH, done="licensed")
 
     async def revoke_license(_: web.Request, form: Form) -> web.StreamResponse:
@@ -84,7 +84,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("license.refuse", member=form.get("member", ""), why=form.get("why", ""))
         except NodeError as error:
-            return await render_overview(request, {}, translate_message(str(error)), 400)
+            return await render_overview(request, {}, translate_message(error), 400)
         return see_other(PATH, done="answered")
 
     async def mark_commission_paid(_: web.Request, form: Form) -> web.StreamResponse:
@@ -103,7 +103,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     ) -> web.StreamResponse:
         result = await admin.run_operation("section.list", front=key)
         return await admin.render_page(
-            request, "admin/storefront.html", lambda *_: {**result, "trouble": error_message}, status=status
+            request, "admin/storefront.html", lambda *_: {**result, "error_message": error_message}, status=status
         )
 
     async def edit_section(request: web.Request, form: Form) -> web.StreamResponse:
@@ -118,7 +118,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             else:
                 await admin.run_operation("section.set", front=key, section=section, **_parse_section_form(form))
         except NodeError as error:
-            return await render_storefront(request, key, translate_message(str(error)), 400)
+            return await render_storefront(request, key, translate_message(error), 400)
         return see_other(f"{PATH}/{key}", done="gone" if {"remove", "take"} & form.keys() else "saved")
 
     # Adding products
@@ -156,7 +156,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "commission_bp": rate_bp,
                 "places": targets,
                 "wish": license_requests[0] if license_requests else None,
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         return await admin.render_page(request, "admin/storefront_item.html", build, status=status)
@@ -168,14 +168,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         quantity = form.get("packs", "").strip() or "1"
         try:
             if not (quantity.isascii() and quantity.isdigit() and len(quantity) < 10):
-                raise InvalidInputError(_("Enter the quantity as a whole number, such as 3."))
+                raise InvalidInputError("Enter the quantity as a whole number, such as 3.")
             if not section:
                 section = form.get("new", "").strip()
                 await admin.run_operation("section.set", front=storefront, name=section)
             item = {"packs": int(quantity), "text": form.get("text", "").replace("\r\n", "\n")}
             await admin.run_operation("section.put", front=storefront, section=section, member=member, sku=sku, **item)
         except NodeError as error:
-            return await render_add_product(request, member, sku, translate_message(str(error)), 400)
+            return await render_add_product(request, member, sku, translate_message(error), 400)
         return see_other(f"{PATH}/{storefront}", done="shown")
 
     async def request_license(request: web.Request, form: Form) -> web.StreamResponse:
@@ -184,7 +184,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("license.ask", member=member, text=form.get("text", "").replace("\r\n", "\n"))
         except NodeError as error:
-            return await render_add_product(request, member, sku, translate_message(str(error)), 400)
+            return await render_add_product(request, member, sku, translate_message(error), 400)
         return see_other(ADD_PRODUCT_PATH, member=member, sku=sku, done="asked")
 
     yield admin.page_route(PATH, show_overview)
@@ -205,7 +205,7 @@ def _parse_section_form(form: Form) -> Json:
     """Parse the section form. Raises InvalidInputError."""
     position = form.get("position", "").strip()
     if position and not (position.isascii() and position.isdigit() and len(position) < 6):
-        raise InvalidInputError(_("Enter the position as a whole number, such as 3."))
+        raise InvalidInputError("Enter the position as a whole number, such as 3.")
     member, _unused, sku = form.get("of", "").partition(":")
     return {
         "name": form.get("name", ""),
@@ -234,6 +234,6 @@ def _parse_license_form(form: Form) -> Json:
         try:
             day = datetime.strptime(values["until"], "%Y-%m-%d").replace(tzinfo=UTC)
         except ValueError:
-            raise InvalidInputError(_("Enter the date in the format 2027-12-31.")) from None
+            raise InvalidInputError("Enter the date in the format 2027-12-31.") from None
         terms["until_ms"] = int(day.timestamp() * 1_000) + DAY_MS - 1
     return terms

@@ -12,7 +12,6 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.i18n import _
 from coopnode.common.schemas import Json
 from coopnode.node.hosting import archive_encryption
 from coopnode.storage import Transaction
@@ -59,7 +58,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         code = archive_encryption.format_code(archive_encryption.parse_code(form.get("code", "")))
         if not await node.read(is_recent_login, admin.get_session_token(request)):
             raise NodeError(
-                _("The export contains your keys. For security, log out and log in again first."),
+                "The export contains your keys. For security, log out and log in again first.",
                 status=403,
                 problem="login",
             )

@@ -8,6 +8,7 @@ from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.governance.public_views import GovernanceViews
 from coopnode.protocol.treasury.journal import JournalEntryKind
@@ -49,7 +50,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "kinds": [kind.value for kind in JournalEntryKind],
                 "people": catalog.list_members() if report["is_treasurer"] else [],
                 "one": {name: fields.get(name, "") for name in ("what", "amount", *TEXT_FIELDS)},
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         return await admin.render_page(request, "admin/treasury.html", build, status=status)
@@ -62,7 +63,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "treasury.book", what=form.get("what", ""), amount=form.get("amount", ""), **fields
             )
         except NodeError as error:
-            return await render(request, form, str(error), 400)
+            return await render(request, form, translate_message(error), 400)
         return see_other(PATH, done="booked")
 
     async def set_node_cost(request: web.Request, form: Form) -> web.StreamResponse:
@@ -71,14 +72,14 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             fields = {name: form.get(name, "") for name in ("amount", "currency")}
             await admin.run_operation("treasury.cost", **fields)
         except NodeError as error:
-            return await render(request, {}, str(error), 400)
+            return await render(request, {}, translate_message(error), 400)
         return see_other(PATH, done="cost")
 
     async def export_journal(request: web.Request) -> web.StreamResponse:
         """Download the journal. Query parameters: `form`, `period`."""
         export_format = request.query.get("form", Journal.CSV.value)
         if export_format not in set(Journal):
-            raise InvalidInputError(f"Unknown journal format. Available formats: {', '.join(Journal)}.")
+            raise InvalidInputError("Unknown journal format. Available formats: {journal}.", journal=", ".join(Journal))
         result = await admin.run_operation(
             "treasury.export", form=export_format, period=request.query.get("period", "")
         )

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from aiohttp import web
 
 from coopnode.common.errors import NodeError
+from coopnode.common.i18n import translate_message
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/treasury/statement"
@@ -31,7 +32,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         statement = await admin.run_operation("treasury.bill", period=period, member=member)
         values = {
             **statement,
-            "trouble": error_message,
+            "error_message": error_message,
             "before": _shift_month(statement["first"], -1),
             "after": _shift_month(statement["last"], 1),
         }
@@ -43,7 +44,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         try:
             await admin.run_operation("treasury.settle", **arguments)
         except NodeError as error:
-            return await render(request, arguments["period"], "", str(error), 400)
+            return await render(request, arguments["period"], "", translate_message(error), 400)
         return see_other(PATH, period=arguments["period"], done="booked")
 
     yield admin.page_route(PATH, show_statement)

@@ -270,7 +270,9 @@ def parse_search_text(request: web.Request) -> str:
     """Return the `q` parameter. Raises InvalidInputError if it is too long."""
     text = request.query.get("q", "")
     if len(text) > MAX_QUERY_CHARS:
-        raise InvalidInputError(f"The search text is too long: {len(text)} characters (maximum {MAX_QUERY_CHARS}).")
+        raise InvalidInputError(
+            "The search text is too long: {count} characters (maximum {limit}).", count=len(text), limit=MAX_QUERY_CHARS
+        )
     return text
 
 
@@ -351,5 +353,7 @@ def parse_int_param(request: web.Request, name: str, default: int, minimum: int,
     if text is None:
         return default
     if not (text.isascii() and text.isdigit() and len(text) < 12 and minimum <= int(text) <= maximum):
-        raise InvalidInputError(f"'{name}' must be an integer from {minimum} to {maximum}.")
+        raise InvalidInputError(
+            "'{name}' must be an integer from {minimum} to {maximum}.", name=name, minimum=minimum, maximum=maximum
+        )
     return int(text)

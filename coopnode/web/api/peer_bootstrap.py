@@ -78,12 +78,16 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         """Accept an application with its invitation. The member is admitted later, by a finalized block."""
         # This content type triggers a CORS preflight, which fails, so web pages cannot post here.
         if request.content_type not in endpoints.APPLICATIONS.request_media_types:
-            raise NodeError(f"An application must be sent as {MSGPACK}.", status=415, problem="unsupported_type")
+            raise NodeError(
+                "An application must be sent as {msgpack}.", msgpack=MSGPACK, status=415, problem="unsupported_type"
+            )
         try:
             body = decode(await request.read(), 2 * MAX_STATEMENT_BYTES + 256)
             invitation, application = validation.check_row(body, _APPLICATION_SHAPE)
         except ProtocolError as error:
-            raise InvalidInputError(f"Invalid application: {error.detail}.", problem=error.reason.value) from error
+            raise InvalidInputError(
+                "Invalid application: {detail}.", detail=error.detail, problem=error.reason.value
+            ) from error
         invitation_result, application_result = await node.ingest_items(
             [(ItemKind.STATEMENT, statement) for statement in (invitation, application)], None
         )

@@ -68,11 +68,15 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
         async def checked(request: web.Request) -> web.StreamResponse:
             require_coop(node)
             if request.content_type != MSGPACK:  # web pages cannot send this type without a CORS preflight
-                raise NodeError(f"Messages must be sent as {MSGPACK}.", status=415, problem="unsupported_type")
+                raise NodeError(
+                    "Messages must be sent as {msgpack}.", msgpack=MSGPACK, status=415, problem="unsupported_type"
+                )
             try:
                 return await handler(request)
             except ProtocolError as error:
-                raise InvalidInputError(f"Invalid message: {error.detail}.", problem=error.reason.value) from error
+                raise InvalidInputError(
+                    "Invalid message: {detail}.", detail=error.detail, problem=error.reason.value
+                ) from error
 
         checked.__doc__ = handler.__doc__
         return checked
@@ -88,7 +92,10 @@ async def _read_body(request: web.Request) -> bytes:
         data += chunk
         if len(data) > MAX_PACKET_BATCH_BYTES:
             raise NodeError(
-                f"A message request must not exceed {MAX_PACKET_BATCH_BYTES} bytes.", status=413, problem="too_large"
+                "A message request must not exceed {limit} bytes.",
+                limit=MAX_PACKET_BATCH_BYTES,
+                status=413,
+                problem="too_large",
             )
     return bytes(data)
 

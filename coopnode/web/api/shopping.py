@@ -129,7 +129,7 @@ async def parse_member_request(
     try:
         return msgspec.convert({**arguments, "choices": saved_choices | arguments.get("choices", {})}, request_type)
     except msgspec.ValidationError as error:
-        raise InvalidInputError(f"Invalid request: {error}.") from None
+        raise InvalidInputError("Invalid request: {reason}.", reason=error) from None
 
 
 def _normalize_arguments(context: NodeContext, catalog: CatalogReader, arguments: Json) -> Json:
@@ -140,7 +140,8 @@ def _normalize_arguments(context: NodeContext, catalog: CatalogReader, arguments
             coordinates = locations.parse_coordinates(text) or locations.locate_town(text, catalog.list_members())
             if coordinates is None:
                 raise InvalidInputError(
-                    f"No member is located in '{text[:60]}'. Enter another town, or coordinates such as 47.05,8.30."
+                    "No member is located in '{text}'. Enter another town, or coordinates such as 47.05,8.30.",
+                    text=text[:60],
                 )
             normalized[name] = ",".join(f"{Decimal(value).scaleb(-7):f}" for value in coordinates)
     if text := str(arguments.get("leave", "")).strip():
@@ -149,7 +150,11 @@ def _normalize_arguments(context: NodeContext, catalog: CatalogReader, arguments
     for name in arguments.get("criteria", ()):
         if name not in adopted:
             available = ", ".join(adopted) or "none"
-            raise InvalidInputError(f"'{name[:60]}' is not a criterion adopted by the members. Available: {available}.")
+            raise InvalidInputError(
+                "'{name}' is not a criterion adopted by the members. Available: {available}.",
+                name=name[:60],
+                available=available,
+            )
     return normalized
 
 
@@ -171,7 +176,7 @@ def parse_location(text: str) -> SearchLocation | None:
         return None
     coordinates = locations.parse_coordinates(text)
     if coordinates is None:
-        raise InvalidInputError(f"Invalid coordinates: {text}.")
+        raise InvalidInputError("Invalid coordinates: {text}.", text=text)
     return SearchLocation(*coordinates)
 
 

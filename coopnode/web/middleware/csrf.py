@@ -18,7 +18,6 @@ from urllib.parse import urlsplit
 from aiohttp import web
 
 from coopnode.common.errors import NodeError
-from coopnode.common.i18n import _
 from coopnode.web.middleware import sessions
 
 CSRF_FIELD = "form"
@@ -32,12 +31,10 @@ def check_host(request: web.Request, public_url: str) -> None:
         return
     url = f"{request.scheme}://{request.host}"
     raise NodeError(
-        _(
-            "The dashboard is not available at '{name}'. If this hostname is yours, add it to the settings: "
-            "public_url = {url}.",
-            name=hostname,
-            url=url,
-        ),
+        "The dashboard is not available at '{name}'. If this hostname is yours, add it to the settings: "
+        "public_url = {url}.",
+        name=hostname,
+        url=url,
         status=421,
         problem="wrong_host",
     )

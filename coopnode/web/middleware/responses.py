@@ -22,6 +22,7 @@ from aiohttp.typedefs import Middleware
 from coopnode.catalog.search.index import CorruptIndexError
 from coopnode.common import i18n
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 from coopnode.node.runtime import NodeRuntime
 from coopnode.storage import StaleDatabaseError, StorageError, StorageUnavailableError
 from coopnode.web.middleware.rate_limit import REJECTION_DELAY_S, ClientRateLimiter, get_client_key
@@ -121,10 +122,11 @@ def create_rate_limit_middleware(node: NodeRuntime) -> Middleware:
 async def error_middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Convert every exception to problem details or an error page."""
     headers: dict[str, str] = {}
+    detail: Message | str
     try:
         return await handler(request)
     except NodeError as error:
-        status, kind, detail = error.status, error.problem, str(error)
+        status, kind, detail = error.status, error.problem, error.message
     except (StorageUnavailableError, StaleDatabaseError):  # buyers cannot fix this; the admin pages show the details
         status, kind, detail = (
             503,
@@ -159,11 +161,16 @@ def _get_route_pattern(request: web.Request) -> str:
     return "an unknown route" if resource is None else resource.canonical
 
 
-def error_response(request: web.Request, status: int, kind: str, detail: str) -> web.Response:
+def error_response(request: web.Request, status: int, kind: str, detail: Message | str) -> web.Response:
     """Return problem details (RFC 9457) for API requests, otherwise an error page."""
     if not is_api_request(request):
         return templates.render_error_page(status, detail)
-    body = {"type": f"urn:coopnode:problem:{kind}", "title": kind.replace("_", " "), "status": status, "detail": detail}
+    body = {
+        "type": f"urn:coopnode:problem:{kind}",
+        "title": kind.replace("_", " "),
+        "status": status,
+        "detail": str(detail),
+    }
     return web.Response(text=json.dumps(body), status=status, content_type="application/problem+json")
 
 
@@ -176,7 +183,9 @@ async def validate_request_middleware(request: web.Request, handler: Handler) ->
     if hdrs.CONTENT_ENCODING in request.headers:
         raise NodeError("Compressed request bodies are not supported.", status=415, problem="packed_body")
     if len(request.raw_path) > MAX_URL_BYTES:
-        raise NodeError(f"The URL must not exceed {MAX_URL_BYTES} bytes.", status=414, problem="address_too_long")
+        raise NodeError(
+            "The URL must not exceed {limit} bytes.", limit=MAX_URL_BYTES, status=414, problem="address_too_long"
+        )
     try:
         decoded = unquote_to_bytes(request.raw_path).decode()
     except UnicodeError:
@@ -255,7 +264,12 @@ def accepts_gzip(request: web.Request) -> bool:
 def require_acceptable(request: web.Request, content_type: str) -> None:
     """Raise a 406 error unless the client accepts this content type."""
     if not accepts_type(request, content_type):
-        raise NodeError(f"This endpoint only returns {content_type}.", status=406, problem="not_acceptable")
+        raise NodeError(
+            "This endpoint only returns {content_type}.",
+            content_type=content_type,
+            status=406,
+            problem="not_acceptable",
+        )
 
 
 def accepts_type(request: web.Request, content_type: str) -> bool:

@@ -12,7 +12,6 @@ from dataclasses import dataclass
 
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
 from coopnode.storage import Transaction
 from coopnode.storage.tables.sessions import SessionRow
 
@@ -105,11 +104,9 @@ def set_passphrase(tx: Transaction, env: Environment, passphrase: str) -> None:
         return
     if not MIN_PASSPHRASE_CHARS <= len(passphrase) <= MAX_PASSPHRASE_CHARS:
         raise InvalidInputError(
-            _(
-                "The passphrase must have {least} to {most} characters. A few words are easy to remember.",
-                least=MIN_PASSPHRASE_CHARS,
-                most=MAX_PASSPHRASE_CHARS,
-            )
+            "The passphrase must have {least} to {most} characters. A few words are easy to remember.",
+            least=MIN_PASSPHRASE_CHARS,
+            most=MAX_PASSPHRASE_CHARS,
         )
     salt = env.random_bytes(SALT_BYTES)
     tx.meta.set(PASSPHRASE_META_KEY, salt + _derive_key(passphrase, salt))
@@ -148,10 +145,8 @@ class LoginThrottle:
         if now_ms < self.locked_until_ms:
             minutes = -(-(self.locked_until_ms - now_ms) // MINUTE_MS)
             raise NodeError(
-                _(
-                    "Too many failed attempts. Try again in {minutes} min, or use `coopnode login`.",
-                    minutes=minutes,
-                ),
+                "Too many failed attempts. Try again in {minutes} min, or use `coopnode login`.",
+                minutes=minutes,
                 status=429,
                 problem="too_many_tries",
             )

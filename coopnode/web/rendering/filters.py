@@ -7,17 +7,17 @@ the rest from the surrounding page. `translate_html` does both for every interpo
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import quote, urlsplit
 
-from markupsafe import Markup
+from markupsafe import Markup, escape
 
 from coopnode.catalog import unit_prices
 from coopnode.catalog.models import SearchLocation
 from coopnode.common import i18n, images, units
-from coopnode.common.money import format_minor
+from coopnode.common.money import format_amount, format_minor
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.governance import labels as governance_labels
@@ -215,6 +215,23 @@ def _render_time(time_ms: int, label: str, attributes: str) -> Markup:
     return Markup('<time datetime="{}"{}>{}</time>').format(f"{timestamp:%Y-%m-%dT%H:%MZ}", Markup(attributes), label)  # noqa: S704
 
 
+def render_message(message: i18n.Message) -> Markup:
+    """Translate a message and render its timestamps as `<time>` elements."""
+    return Markup(message.translate(_HtmlMessageFormatter()))  # noqa: S704
+
+
+class _HtmlMessageFormatter(i18n.MessageFormatter):
+    def parse(self, format_string: str) -> Iterator[tuple[str, str | None, str | None, str | None]]:
+        for literal, *field in super().parse(format_string):
+            yield escape(literal), *field  # type: ignore[misc]
+
+    def format_field(self, value: Any, format_spec: str) -> str:
+        if format_spec == "datetime":
+            return format_datetime(value)
+        text = super().format_field(value, format_spec)
+        return text if isinstance(value, i18n.Message) else escape(sanitize_text(text))
+
+
 def mark_up_times(text: str) -> Markup:
     """Wrap the timestamps in a sentence in `<time>` elements."""
     parts = (
@@ -358,49 +375,50 @@ def get_geo_uri(place: SearchLocation) -> str:
 
 
 FILTERS: dict[str, Callable[..., Any]] = {
-    "against": shopping_labels.describe_drawbacks,
-    "assured": format_optimality_gap,
-    "ago": format_age,
-    "ahead": format_time_until,
-    "amount": format_quantity,
-    "called": format_policy_name,
-    "clock": format_local_datetime,
-    "count": count,
-    "day": format_date,
+    "age": format_age,
+    "avatar_class": get_avatar_class,
+    "date": format_date,
+    "datetime": format_datetime,
     "decimal": i18n.format_decimal,
-    "decision": format_decision_class,
-    "duration": governance_labels.format_duration,
+    "decision_class": format_decision_class,
     "distance": format_distance,
-    "geo": get_geo_uri,
-    "host": get_hostname,
-    "hours_of": format_hours,
-    "hue": get_avatar_class,
-    "in_stock": format_stock,
+    "drawbacks": shopping_labels.describe_drawbacks,
+    "duration": governance_labels.format_duration,
+    "geo_uri": get_geo_uri,
+    "gross_price_minor": get_gross_price_minor,
+    "hostname": get_hostname,
+    "hours": format_hours,
+    "image_path": get_image_path,
     "initial": get_initial,
+    "integer": count,
+    "item_quantity": shopping_labels.format_item_quantity,
     "listing_path": get_listing_path,
-    "left_out": shopping_labels.describe_unfulfilled,
-    "order_lack": order_labels.get_unavailable_label,
-    "order_status": order_labels.get_status_label,
-    "order_waits": order_labels.get_next_action_label,
-    "parcel_state": order_labels.get_shipment_status_label,
-    "plain_amount": lambda minor, currency: format_minor(minor, currency).partition(" ")[0],
-    "mode": shopping_labels.get_mode_label,
+    "local_datetime": format_local_datetime,
     "map_url": get_map_url,
-    "moment": format_datetime,
+    "member_status": format_member_status,
+    "next_action": order_labels.get_next_action_label,
+    "offer_quantity": shopping_labels.format_offer_quantity,
+    "message": render_message,
     "opening_hours": opening_hours.format_opening_hours,
-    "payable": get_gross_price_minor,
+    "optimality_gap": format_optimality_gap,
+    "order_status": order_labels.get_status_label,
     "percent": format_percent,
-    "image": get_image_path,
+    "plain_amount": format_amount,
+    "policy_name": format_policy_name,
+    "policy_value": format_policy_value,
     "price": format_price,
-    "reason": format_ranking_reason,
-    "sentence": i18n.translate_message,
     "priced": localize_price,
-    "purchase": shopping_labels.format_offer_quantity,
-    "shares": layout_stacked_bar,
-    "timed": mark_up_times,
-    "standing": format_policy_value,
-    "status": format_member_status,
-    "taken": shopping_labels.format_item_quantity,
+    "quantity": format_quantity,
+    "ranking_reason": format_ranking_reason,
+    "shipment_status": order_labels.get_shipment_status_label,
+    "stacked_bar": layout_stacked_bar,
+    "stock": format_stock,
     "time": format_clock_time,
+    "time_until": format_time_until,
+    "timed": mark_up_times,
+    "translate": i18n.translate_message,
+    "travel_mode": shopping_labels.get_mode_label,
+    "unavailable_reason": order_labels.get_unavailable_label,
+    "unfulfilled_reason": shopping_labels.describe_unfulfilled,
     "unit_price": format_unit_price,
 }

@@ -191,7 +191,7 @@ def build_room_context(
         "left_off": item_count - sum(len(view[kind]) for kind in ITEM_KINDS),
         "is_guest": seat != MEMBER_SEAT,
         "typed": form,
-        "trouble": error_message,
+        "error_message": error_message,
         "here_now": [item for item in view["people"] if item["is_in"]],
         "others": list_member_choices(catalog, context, *present_members),
         "new_link": private_link,

@@ -181,7 +181,7 @@ async def render_page(
     return response
 
 
-def render_error_page(status: int, message: str) -> web.Response:
+def render_error_page(status: int, message: i18n.Message | str) -> web.Response:
     """Render an error page. Needs neither the database nor a co-op."""
     return _render_html(PageVisitor(), status, "error.html", code=status, sentence=i18n.translate_message(message))
 
@@ -189,7 +189,7 @@ def render_error_page(status: int, message: str) -> web.Response:
 def render_locked_page(prefix: str, error_message: str) -> web.Response:
     """Render the passphrase prompt for a locked tenant mounted at `prefix`."""
     return _render_html(
-        PageVisitor(), 403 if error_message else 503, "admin/locked.html", prefix=prefix, trouble=error_message
+        PageVisitor(), 403 if error_message else 503, "admin/locked.html", prefix=prefix, error_message=error_message
     )
 
 

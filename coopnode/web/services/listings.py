@@ -68,8 +68,8 @@ async def fetch_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id
         listings = format_forwarded_listings(catalog, forwarded)
         if not listings:
             raise NotFoundError(
-                "This seller does not offer this product (confirmed through "
-                f"{catalog.get_member_name(forwarded.member_id)})."
+                "This seller does not offer this product (confirmed through {member_id}).",
+                member_id=catalog.get_member_name(forwarded.member_id),
             )
         return listings[0] | describe_origin(node, catalog, forwarded, single=True)
 
@@ -145,7 +145,8 @@ def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Jso
     if catalog.is_remote(member_id):
         if listing is None:
             raise NodeError(
-                f"This seller's catalog is not stored on this site. {UNREACHABLE_MESSAGE}",
+                "This seller's catalog is not stored on this site. {unreachable_message}",
+                unreachable_message=UNREACHABLE_MESSAGE,
                 status=503,
                 problem="elsewhere",
             )
@@ -176,7 +177,13 @@ async def _is_remote_listing(node: NodeRuntime, cache: CatalogCache, member_id: 
 
 
 def _unreachable_error(node: NodeRuntime) -> NodeError:
-    return NodeError(f"{_describe_replica(node)} {UNREACHABLE_MESSAGE}", status=503, problem="elsewhere")
+    return NodeError(
+        "{node} {unreachable_message}",
+        node=_describe_replica(node),
+        unreachable_message=UNREACHABLE_MESSAGE,
+        status=503,
+        problem="elsewhere",
+    )
 
 
 def _describe_replica(node: NodeRuntime) -> str:

@@ -17,7 +17,7 @@ from coopnode.catalog.models import SearchLocation
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _, get_locale
+from coopnode.common.i18n import _, get_locale, translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.rpc import parse_member_id
 from coopnode.node.runtime import NodeRuntime
@@ -70,7 +70,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 "is_open": checkout.accepts_guests,
                 "added": request.query.get("done") == "added",
                 "shop": "/" if via is None else get_storefront_path(via.member_id, via.storefront),
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         return mark_no_store(
@@ -130,7 +130,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
             ).with_items(items)
             return save_cart(request, after, see_other(CHECKOUT_PATH if form.get("then") == "send" else CART_PATH))
         except InvalidInputError as error:
-            return await render_cart(request, before, str(error))
+            return await render_cart(request, before, translate_message(error))
 
     # Checkout
 
@@ -164,7 +164,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 "cart": cart,
                 "days": node.context.config.guest_days,
                 "mails": bool(node.context.config.smtp_server) and not is_member,
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         if not cart.items:
@@ -200,7 +200,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache, checkout: Chec
                 seat=seat,
             )
         except NodeError as error:
-            return await render_checkout(request, form, str(error), error.status)
+            return await render_checkout(request, form, translate_message(error), error.status)
         remaining = cart.remove_items(
             (parse_member_id(order.member), item.sku) for order in orders for item in order.items
         )
@@ -251,7 +251,7 @@ def _parse_item(text: str, quantity: int | None = None) -> CartItem:
 def _parse_quantity(text: str) -> int:
     digits = text.strip()
     if not (digits.isascii() and digits.isdigit() and len(digits) < 10):
-        raise InvalidInputError(_("Enter the quantity as a whole number, such as 3."))
+        raise InvalidInputError("Enter the quantity as a whole number, such as 3.")
     return int(digits)
 
 
@@ -265,9 +265,7 @@ def _parse_orders(text: str) -> tuple[SellerOrderInput, ...]:
     try:
         return _ORDERS_DECODER.decode(text)
     except (msgspec.DecodeError, RecursionError):
-        raise InvalidInputError(
-            _("The form was invalid and nothing was ordered. Open your cart and try again.")
-        ) from None
+        raise InvalidInputError("The form was invalid and nothing was ordered. Open your cart and try again.") from None
 
 
 def _parse_customer(form: Mapping[str, str], country: str) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from markupsafe import Markup
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import qr
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
 from coopnode.goal_rooms import operations as room_operations
@@ -54,7 +54,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
                 "others": goal_room_forms.list_member_choices(catalog, node.context),
                 "is_open": checkout.accepts_guests,
                 "mails": can_send_email(node),
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         return mark_no_store(await render_page(node, cache, request, "shop/new_goal_room.html", build, status=status))
@@ -67,7 +67,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             title, goal = goal_room_forms.parse_new_room(form)
             invitees = goal_room_forms.parse_invitees(form)
             if not 0 < len(invitees) <= goal_room_forms.MAX_INITIAL_INVITEES:
-                raise InvalidInputError(_("Select between 1 and 8 members."))
+                raise InvalidInputError("Select between 1 and 8 members.")
             await checkout.check_room_limit(request)
 
             def open_room(tx: Transaction) -> tuple[Json, PostCommit]:
@@ -78,7 +78,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
 
             result = await node.run_action(open_room)
         except NodeError as error:
-            return await render_goal_form(request, form, str(error), error.status)
+            return await render_goal_form(request, form, translate_message(error), error.status)
         return mark_no_store(see_other(f"{PATH}/{result['link']}"))
 
     # Existing room
@@ -118,7 +118,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
             checkout.check_action_limit(guest)
             await node.run_action(perform)
         except NodeError as error:
-            return await render_room(request, guest, form, str(error), error.status)
+            return await render_room(request, guest, form, translate_message(error), error.status)
         return mark_no_store(goal_room_forms.redirect_to_result(_get_room_path(request), form))
 
     async def invite(request: web.Request) -> web.Response:
@@ -141,7 +141,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, checkout: CheckoutServ
                 await checkout.check_room_limit(request)
             result = await node.run_action(perform)
         except NodeError as error:
-            return await render_room(request, guest, {**form, "act": "invite"}, str(error), error.status)
+            return await render_room(request, guest, {**form, "act": "invite"}, translate_message(error), error.status)
         room_path = _get_room_path(request)
         return mark_no_store(
             goal_room_forms.redirect_to_private_link(room_path, result["seat"])

@@ -15,7 +15,7 @@ from aiohttp import web
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.post_commit import PostCommit
 from coopnode.node.runtime import NodeRuntime
@@ -83,7 +83,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 "days": node.context.config.guest_days,
                 "is_asked": tx.notifications.get_email_consent(checkout.hash_access_token(access_token))
                 is GuestEmailConsent.PENDING,
-                "trouble": error_message,
+                "error_message": error_message,
             }
 
         response = mark_no_store(
@@ -132,7 +132,9 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
             return await render_orders(
                 request,
                 access_token,
-                order_labels.describe_rejection(RejectionReason(error.problem)) if is_rejection else str(error),
+                order_labels.describe_rejection(RejectionReason(error.problem))
+                if is_rejection
+                else translate_message(error),
             )
         return mark_no_store(see_other(f"/order/{access_token}#{form['order']}"))
 
@@ -206,12 +208,12 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
                 )
             )
         except InvalidInputError as error:
-            return await render_verification(request, None, str(error))
+            return await render_verification(request, None, translate_message(error))
         return await render_verification(request, order, "")
 
     async def render_verification(request: web.Request, order: Json | None, error_message: str) -> web.Response:
         def build(*_unused: object) -> Json:
-            return {"order": order, "trouble": error_message}
+            return {"order": order, "error_message": error_message}
 
         return mark_no_store(
             await render_page(
@@ -270,13 +272,13 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
     """Parse the buyer's form into an event kind and its data. Raises InvalidInputError."""
     name = form.get("step", "")
     if name not in BUYER_EVENT_KINDS:
-        raise InvalidInputError(_("The form was invalid and nothing was changed. Reload the page and try again."))
+        raise InvalidInputError("The form was invalid and nothing was changed. Reload the page and try again.")
     kind, text = OrderEventKind(name), form.get("text", "").replace("\r\n", "\n").strip()
     if kind is OrderEventKind.PLACE_ORDER:
         number, _unused, minor = form.get("delivery", "").partition(":")
         return kind, {"delivery": _parse_int(number), "total_minor": _parse_int(minor), "quote": form.get("quote", "")}
     if kind in (OrderEventKind.COMMENT, OrderEventKind.DISPUTE) and not text:
-        raise InvalidInputError(_("Enter a message."))
+        raise InvalidInputError("Enter a message.")
     data: dict[str, Any] = {}
     if text:
         data["why" if kind in (OrderEventKind.CANCEL, OrderEventKind.REQUEST_RETURN) else "text"] = (
@@ -290,7 +292,7 @@ def _parse_buyer_event(form: Mapping[str, str]) -> tuple[OrderEventKind, dict[st
         ]
         data["lines"] = [[line, quantity] for line, quantity in rows if quantity]
         if not data["lines"] or not text:
-            raise InvalidInputError(_("Enter the quantity to return and a reason."))
+            raise InvalidInputError("Enter the quantity to return and a reason.")
     if kind is OrderEventKind.RECEIVE and form.get("parcel"):
         data["parcel"] = _parse_int(form["parcel"])
     return kind, data
@@ -304,5 +306,5 @@ def _is_line_field(name: str) -> bool:
 def _parse_int(text: str) -> int:
     digits = text.strip()
     if not (digits.isascii() and digits.isdigit() and len(digits) <= 15):
-        raise InvalidInputError(_("Enter the quantity as a whole number, such as 3."))
+        raise InvalidInputError("Enter the quantity as a whole number, such as 3.")
     return int(digits)

@@ -15,7 +15,7 @@ from aiohttp.web import FileField
 from coopnode.catalog.models import SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
 from coopnode.shopping import models as shopping_models
@@ -43,7 +43,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
     async def show_list_form(request: web.Request) -> web.Response:
         """Show the list form. A script prefills it when opened from a shared link."""
         return await render_page(
-            node, cache, request, "shop/shopping_list.html", lambda *_unused: {"text": "", "trouble": "", "to": PATH}
+            node,
+            cache,
+            request,
+            "shop/shopping_list.html",
+            lambda *_unused: {"text": "", "error_message": "", "to": PATH},
         )
 
     async def show_matches(request: web.Request) -> web.Response:
@@ -57,13 +61,13 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
                 shopping_list, SearchQuery(excluded_seller=buyer_id), for_member=buyer_id is not None
             )
         except NodeError as error:
-            error_message, text = str(error), _get_text(form, "text")
+            error_message, text = translate_message(error), _get_text(form, "text")
             return await render_page(
                 node,
                 cache,
                 request,
                 "shop/shopping_list.html",
-                lambda *_unused: {"text": text, "trouble": error_message, "to": PATH},
+                lambda *_unused: {"text": text, "error_message": error_message, "to": PATH},
                 status=400,
             )
 
@@ -127,7 +131,7 @@ def parse_list_form(form: MultiForm) -> ShoppingList:
     if "file" in form:
         shopping_list = replace(shopping_list, text=_get_text(form, "file"))
     if not shopping_list.text.strip():
-        raise InvalidInputError(_("Enter the items you need, one per line."))
+        raise InvalidInputError("Enter the items you need, one per line.")
     for index, line in enumerate(shopping_list.parse_lines()):
         if shown := _get_product_numbers(form, f"shown{index}"):
             selected = _get_product_numbers(form, f"take{index}")

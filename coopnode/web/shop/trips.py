@@ -15,7 +15,7 @@ from aiohttp import web
 from coopnode.catalog.models import SearchLocation, SearchQuery
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.common.i18n import _
+from coopnode.common.i18n import _, translate_message
 from coopnode.common.money import currency_exponent
 from coopnode.common.schemas import Json
 from coopnode.node.runtime import NodeRuntime
@@ -99,7 +99,7 @@ class TripForm:
         if not text:
             return None
         if not (text.isascii() and text.isdigit() and len(text) < 9 and 0 < int(text) <= _MAX_LIMITS[name]):
-            raise InvalidInputError(_("Enter limits as whole numbers, such as 3."))
+            raise InvalidInputError("Enter limits as whole numbers, such as 3.")
         return int(text)
 
 
@@ -110,7 +110,11 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
     async def show_list_form(request: web.Request) -> web.Response:
         """Show the list form. A script prefills it when opened from a link to a plan."""
         return await render_page(
-            node, cache, request, "shop/shopping_list.html", lambda *_unused: {"text": "", "trouble": "", "to": PATH}
+            node,
+            cache,
+            request,
+            "shop/shopping_list.html",
+            lambda *_unused: {"text": "", "error_message": "", "to": PATH},
         )
 
     async def show_plan(request: web.Request) -> web.Response:
@@ -120,7 +124,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
         try:
             shopping_list, trip, plans = await compute_plans(request, form, trip_form)
         except NodeError as error:
-            return await render_error(request, form, str(error))
+            return await render_error(request, form, translate_message(error))
         selected = plans[trip_form.mode]
         trip_map = member_map.layout_map(_build_markers(selected, trip))
         stop_anchors = [
@@ -155,7 +159,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache, shopping: ShoppingServ
             cache,
             request,
             "shop/shopping_list.html",
-            lambda *_unused: {"text": text, "trouble": message, "to": "/list"},
+            lambda *_unused: {"text": text, "error_message": message, "to": "/list"},
             status=400,
         )
 

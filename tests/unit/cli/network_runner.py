@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.cli import context
 from coopnode.common.data_dir import DataDirectory
-from coopnode.node.registry import require_operation
+from coopnode.common.rpc import RpcRequest, get_operation_name, get_result_type
+from coopnode.node.registry import get_operation, require_operation
 from tests.support.members import InMemoryCoop
 from tests.unit.cli.runner import NodeCli
 
@@ -26,12 +28,20 @@ class InMemoryRpcClient:
         self._net = net
         self._name = name
 
+    def execute(self, request: RpcRequest[Any]) -> Any:
+        operation, context = get_operation(get_operation_name(type(request))), self._net[self._name].context
+        if operation.is_read_only:
+            result = context.database.read(operation.run, context, request)[0]
+        else:
+            result = self._net.run_operation(self._name, operation.run, request)
+        return msgspec.msgpack.decode(msgspec.msgpack.encode(result), type=get_result_type(type(request)))
+
     def call(self, name: str, /, **arguments: Any) -> Any:
         operation, core = require_operation(name), self._net[self._name].context
         if operation.is_read_only:
-            response = core.database.read(operation.run, core, **arguments)[0]
+            response = core.database.read(operation.run_legacy, core, **arguments)[0]
             return response | RUNTIME_STATUS if name == "status" else response
-        return self._net.run_operation(self._name, operation.run, **arguments)
+        return self._net.run_operation(self._name, operation.run_legacy, **arguments)
 
     def close(self) -> None:
         """Do nothing; the client holds no resources."""

@@ -31,7 +31,7 @@ def invoke_as(house: RoomEnvironment, name: str, *args: str) -> Result:
     group = click.Group("coopnode", commands={"room": room, "testimonial": testimonial.testimonial_group})
 
     def call_operation(_: CliContext, operation: str, /, **arguments: Any) -> Any:
-        return house.post.execute(name, OPERATIONS[operation].run, **arguments)
+        return house.post.execute(name, OPERATIONS[operation].run_legacy, **arguments)
 
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(CliContext, "call", call_operation)

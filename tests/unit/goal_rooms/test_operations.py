@@ -125,7 +125,7 @@ def test_formulas_accept_only_numbers() -> None:
     """Multiplying a string by a number could exhaust the memory of any node that opens the room."""
     for formula in ("'a' * 9999", "b'a' * 9999", "True + n", "1; 2", "a = 1", "1if n else 2"):
         [row, _] = scenarios.evaluate_table({"price": formula, "n": "1"})
-        assert "Invalid formula" in row["trouble"], formula
+        assert "Invalid formula" in row["error_message"], formula
 
 
 def test_round_with_huge_precision_terminates() -> None:
@@ -140,7 +140,7 @@ def test_round_with_huge_precision_terminates() -> None:
 
 def test_dotless_i_makes_a_different_row_name() -> None:
     [_, row] = scenarios.evaluate_table({"price": "2", "cost": "pr\u0131ce"})
-    assert "This table has no row named" in row["trouble"]
+    assert "This table has no row named" in row["error_message"]
 
 
 def test_excess_formulas_do_not_make_the_room_unreadable(

@@ -196,7 +196,7 @@ def test_response_to_withdrawn_request_is_rejected_and_dropped(room_env: RoomEnv
     send_response(room_env, "solar", "Too late")
     assert not room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
     (given,) = room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"]
-    assert "this request is no longer open" in given["trouble"]
+    assert "this request is no longer open" in given["error_message"]
     room_env.net.deliver_all()
     room_env.net.connect("solar", "bakery")
     room_env.post.run_maintenance("solar")
@@ -215,7 +215,7 @@ def test_responses_are_rate_limited(room_env: RoomEnvironment, monkeypatch: pyte
     (received,) = room_env.net.run_operation("bakery", rfq_responses.list_rfq_responses)["answers"]
     assert received["text"] == "two"
     given = {
-        item["title"]: item["trouble"]
+        item["title"]: item["error_message"]
         for item in room_env.net.run_operation("solar", rfq_responses.list_rfq_responses)["given"]
     }
     assert "at most 1 requests per day" in given["rye"]

@@ -133,7 +133,7 @@ def try_operation(market: OrderEnvironment, name: str, operation: str, arguments
     core = market.net[name].context
 
     def run(tables: Any) -> None:
-        OPERATIONS[operation].run(tables, core, **arguments)
+        OPERATIONS[operation].run_legacy(tables, core, **arguments)
         raise RollbackError
 
     try:

@@ -182,22 +182,22 @@ def test_partition_buffers_messages_until_healed() -> None:
 
 
 def test_dial_fails_for_unreachable_partitioned_or_down_host() -> None:
-    for trouble in ("hidden", "cut", "away", "refused"):
+    for error_message in ("hidden", "cut", "away", "refused"):
         net, (first, second, _) = make_network()
         failed: list[tuple[int, int]] = []
-        match trouble:
+        match error_message:
             case "hidden":
                 net.reachable[1] = False
             case "cut":
                 net.partition([0, 1, 0])
             case "away" | "refused":
-                second.is_up, second.refuses_connections = False, trouble == "refused"
+                second.is_up, second.refuses_connections = False, error_message == "refused"
         net.dial(first, 1, lambda number: failed.append((number, net.scheduler.now_us)))  # noqa: B023 - (called within this iteration)
         net.scheduler.run_until(20 * SECOND)
-        assert [number for number, _ in failed] == [1], trouble
-        assert (failed[0][1] < SECOND) == (trouble == "refused"), "only a reachable host refuses quickly"
+        assert [number for number, _ in failed] == [1], error_message
+        assert (failed[0][1] < SECOND) == (error_message == "refused"), "only a reachable host refuses quickly"
         assert not first.endpoints
-        assert net.dials_to_unreachable == int(trouble == "hidden")
+        assert net.dials_to_unreachable == int(error_message == "hidden")
 
 
 def test_trace_distinguishes_different_runs() -> None:

@@ -198,8 +198,11 @@ def _map_columns(table: TableSource) -> ColumnsByField:
             continue
         if name in columns:
             raise UnreadableFileError(
-                f"{table.path.name} has two columns for the {name}: '{columns[name]}' and '{column}'. Remove or "
-                "rename one of them."
+                "{name} has two columns for the {name2}: '{columns}' and '{column}'. Remove or rename one of them.",
+                name=table.path.name,
+                name2=name,
+                columns=columns[name],
+                column=column,
             )
         columns[name] = column
     return columns
@@ -236,7 +239,7 @@ class _RowParser:
                 return row.to_skipped_row("a totals row")
             if _SCIENTIFIC_NOTATION.fullmatch(sku):
                 raise ParseError(
-                    f"'{sku}' was rounded by a spreadsheet: format the column as text and enter the value again"
+                    "'{sku}' was rounded by a spreadsheet: format the column as text and enter the value again", sku=sku
                 )
             listing = self._parse_fields(row)
             if not sku and "sku" not in self._columns:
@@ -303,7 +306,7 @@ class _RowParser:
         for tier in split_list(cell, ",;|\n"):
             quantity, colon, price = tier.partition(":")
             if not colon:
-                raise ParseError(f"'{tier.strip()[:40]}' has no minimum quantity: use the form 10: 3.90")
+                raise ParseError("'{tier}' has no minimum quantity: use the form 10: 3.90", tier=tier.strip()[:40])
             tiers.append([fields.parse_integer(quantity), parse_price(price, currency, decimal=self._decimal)])
         return tiers
 
@@ -326,7 +329,9 @@ class _RowParser:
         code = self._get_cell(row, "currency").upper() or self._currency
         if len(code) != 3 or not (code.isascii() and code.isalpha()):
             raise ParseError(
-                f"{self._columns.get('currency', 'currency')}: '{code[:40]}' is not a currency code such as EUR"
+                "{currency}: '{code}' is not a currency code such as EUR",
+                currency=self._columns.get("currency", "currency"),
+                code=code[:40],
             )
         return code
 
@@ -348,7 +353,7 @@ class _RowParser:
         try:
             return parse_cell(cell)
         except ParseError as error:
-            raise ParseError(f"{self._columns[name]}: {error}") from error
+            raise ParseError("{columns}: {reason}", columns=self._columns[name], reason=error) from error
 
 
 def _parse_attributes(cell: str) -> dict[str, str]:
@@ -357,7 +362,7 @@ def _parse_attributes(cell: str) -> dict[str, str]:
     for line in filter(None, map(str.strip, cell.split("\n"))):
         pair = split_name_value(line)
         if pair is None:
-            raise ParseError(f"'{line[:40]}' is not a valid attribute: use the form Color: red, one per line")
+            raise ParseError("'{line}' is not a valid attribute: use the form Color: red, one per line", line=line[:40])
         attributes[pair[0]] = pair[1]
     return attributes
 

@@ -73,7 +73,10 @@ def _parse_unit(row: TableRow) -> dict[str, Any]:
         return unit_fields | ({"attributes": {"Sold by": unit_name}} if unit_name else {})
     named_unit = units.find_unit("l" if unit_type == _KILOLITER else unit_type)
     if named_unit is None or named_unit.unit.base_unit is None:
-        raise ParseError(f"'{unit_type[:40]}' is not an Open Food Network unit: use g, kg, T, mL, L, kL, lb or oz")
+        raise ParseError(
+            "'{unit_type}' is not an Open Food Network unit: use g, kg, T, mL, L, kL, lb or oz",
+            unit_type=unit_type[:40],
+        )
     factor = 1_000 if unit_type == _KILOLITER else named_unit.multiplier
     return {"unit": named_unit.unit.code, "pack_milli": parse_quantity(size, decimal=".") * factor}
 

@@ -69,8 +69,9 @@ def read_with_variants(archive: ArchiveSource, currency: str) -> Iterator[RowRes
     variants = [table for table in archive.tables if not matches_format(table.names)]
     if len(products) != 1 or len(variants) != 1:
         raise UnreadableFileError(
-            f"{archive.path.name} must contain one product table and one variant table. Remove the other files, "
-            "or extract it and import the table you need."
+            "{name} must contain one product table and one variant table. Remove the other files, or extract "
+            "it and import the table you need.",
+            name=archive.path.name,
         )
     return _join_variants(products[0], variants[0], currency)
 
@@ -105,8 +106,9 @@ def reject_variants_only(table: TableSource) -> None:
     """Raise UnreadableFileError if the table has variants without their products."""
     if has_variant_columns(table.names):
         raise UnreadableFileError(
-            f"{table.path.name} lists PrestaShop variants without names and prices. Put it in a ZIP file "
-            "together with the product table and import that."
+            "{name} lists PrestaShop variants without names and prices. Put it in a ZIP file together with the "
+            "product table and import that.",
+            name=table.path.name,
         )
 
 
@@ -188,7 +190,10 @@ class _ProductRow:
         candidates = ([raw_values], raw_values.split(","), raw_values.split("|"))
         values = next((candidate for candidate in candidates if len(candidate) == len(groups)), None)
         if values is None:
-            raise ParseError(f"the number of values in '{raw_values[:60]}' does not match the number of attributes")
+            raise ParseError(
+                "the number of values in '{raw_values}' does not match the number of attributes",
+                raw_values=raw_values[:60],
+            )
         return {name: _POSITION_SUFFIX.sub("", value.strip()) for name, value in zip(groups, values, strict=True)}
 
     def _parse_fields(self) -> dict[str, Any]:

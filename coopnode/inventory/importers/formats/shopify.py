@@ -114,7 +114,9 @@ class ShopifyProduct:
         options = self._parse_options(row)
         name = self._get_cell(self._rows[0], "title")
         if not name:
-            raise ParseError(f"the first row of '{self._handle[:60]}' has no title; keep its rows together")
+            raise ParseError(
+                "the first row of '{handle}' has no title; keep its rows together", handle=self._handle[:60]
+            )
         listing = self._parse_fields(row, fields.build_variant_title(name, options.values()))
         if options:
             listing["attributes"] = options | listing.get("attributes", {})

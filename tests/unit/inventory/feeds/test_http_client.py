@@ -62,11 +62,11 @@ async def test_busy_source_is_retried_and_failure_reported(member: FeedHarness) 
         assert (await member.run_feed()).new == 3
         assert member.waited_s == [7, 4]
         run = await member.run_feed()
-    assert (run.outcome, run.trouble) == (
+    assert (run.outcome, run.error_message) == (
         FeedRunStatus.FAILED,
         "Nothing was found at this URL. Check that it is correct.",
     )
-    assert (await member.run_feed()).trouble.startswith("The source is not responding")
+    assert (await member.run_feed()).error_message.startswith("The source is not responding")
     assert len(member.waited_s) == 2 + requests.MAX_ATTEMPTS - 1
     assert len(member.stock()) == 3
 
@@ -118,7 +118,7 @@ async def test_credentials_are_bound_to_their_feed(member: FeedHarness) -> None:
             tables.connection.execute("UPDATE feeds SET secret = (SELECT secret FROM feeds WHERE name = 'till')")
 
         await member.write(steal)
-        assert "Enter them again" in (await member.run_feed("thief")).trouble
+        assert "Enter them again" in (await member.run_feed("thief")).error_message
 
 
 async def test_size_redirect_and_page_limits_are_enforced(member: FeedHarness, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -130,9 +130,9 @@ async def test_size_redirect_and_page_limits_are_enforced(member: FeedHarness, m
     monkeypatch.setattr(http_client, "MAX_FILE_BYTES", 1_000)
     async with serve_http(shop) as url:
         member.add_feed(f"{url}/stock.csv")
-        assert "MiB in one response" in (await member.run_feed()).trouble
+        assert "MiB in one response" in (await member.run_feed()).error_message
         member.add_feed(f"{url}/circle", name="circle")
-        assert "redirects too many times" in (await member.run_feed("circle")).trouble
+        assert "redirects too many times" in (await member.run_feed("circle")).error_message
 
     def endless() -> ConnectorSteps:
         while True:
@@ -176,7 +176,7 @@ async def test_feed_added_in_browser_cannot_reach_private_network(
         for name, address in (("number", url), ("name", url.replace("127.0.0.1", "localhost"))):
             member.add_feed(f"{address}/stock.csv", name=name, near=False)
             run = await member.run_feed(name)
-            assert ("points to your node's private network" in run.trouble) is is_protected
+            assert ("points to your node's private network" in run.error_message) is is_protected
     assert bool(member.stock()) is not is_protected
     with pytest.raises(InvalidInputError, match="File feeds must be added on your node's machine"):
         member.add_feed("/etc/passwd", name="file", near=False)
@@ -198,7 +198,7 @@ async def test_public_url_cannot_redirect_to_private_network(
                 http_client, "classify_url", lambda _: AddressKind.PUBLIC
             )  # Treat the local server as a public host.
             member.add_feed(f"{url}/stock.csv")
-            assert "points to your node's private network" in (await member.run_feed()).trouble
+            assert "points to your node's private network" in (await member.run_feed()).error_message
 
 
 @pytest.mark.parametrize(
@@ -229,6 +229,6 @@ async def test_stalled_source_times_out(member: FeedHarness, monkeypatch: pytest
     async with serve_http(shop) as url:
         for name in ("never", "half"):
             member.add_feed(f"{url}/{name}.csv", name=name)
-            assert "is not responding" in (await member.run_feed(name)).trouble
+            assert "is not responding" in (await member.run_feed(name)).error_message
         finished.set()
     assert member.stock() == {}

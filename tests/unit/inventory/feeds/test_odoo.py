@@ -24,7 +24,7 @@ async def test_products_are_read_with_free_quantity(member: FeedHarness) -> None
         member.add_feed(url, name="erp", kind="odoo", secret=KEY, database="mill")
         assert (await member.run_feed("erp")).new == 5
         member.add_feed(url, name="wrong", kind="odoo", secret="other", database="mill")
-        assert "Enter them again" in (await member.run_feed("wrong")).trouble
+        assert "Enter them again" in (await member.run_feed("wrong")).error_message
     assert member.stock() == {"O1": "5", "O3": "2.5", "O4": None, "O6": "5", "odoo-2": "0"}
     first = member.context.database.read(inventory_operations.show_listing, member.context, sku="O1")[0]["listing"]
     assert first == {

@@ -96,7 +96,7 @@ async def test_client_credentials_are_exchanged_for_token(member: FeedHarness) -
         assert (await member.run_feed("app")).new == 5
         for name, secret in (("old", "shpat_wrong"), ("other", "client-id:wrong")):
             member.add_feed(url, name=name, kind="shopify", secret=secret)
-            assert "Enter them again" in (await member.run_feed(name)).trouble
+            assert "Enter them again" in (await member.run_feed(name)).error_message
 
 
 async def test_sale_is_deducted_from_correct_location(member: FeedHarness) -> None:
@@ -154,4 +154,4 @@ async def test_unexpected_response_is_logged(member: FeedHarness) -> None:
     async with serve_http(handle) as url:
         member.add_feed(url, name="shop", kind="shopify", secret="shpat_1")
         await member.run_feed("shop")
-    assert "sent an unexpected response" in member.run_log("shop")[0]["trouble"]
+    assert "sent an unexpected response" in member.run_log("shop")[0]["error_message"]

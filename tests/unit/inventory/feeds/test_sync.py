@@ -102,10 +102,10 @@ async def test_broken_export_requires_confirmation(member: FeedHarness, case: st
     member.write_csv(*BROKEN_EXPORTS[case])
     run = await member.run_feed()
     assert run.outcome is FeedRunStatus.NEEDS_CONFIRMATION
-    assert run.trouble.endswith(".")
+    assert run.error_message.endswith(".")
     assert member.stock() == before
     (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
-    assert note.startswith(f"Feed till is paused and needs confirmation: {run.trouble}")
+    assert note.startswith(f"Feed till is paused and needs confirmation: {run.error_message}")
     assert "coopnode feed accept till" in note
 
 
@@ -141,7 +141,7 @@ async def test_nothing_is_removed_after_invalid_rows(member: FeedHarness) -> Non
     run = await member.run_feed()
     assert (run.outcome, run.bad, run.gone) == (FeedRunStatus.UNCHANGED, 1, 0)
     assert "row 10: " in run.bad_rows[0]
-    assert "Correct them in the source" in run.trouble
+    assert "Correct them in the source" in run.error_message
     assert len(member.stock()) == 10
 
 
@@ -348,7 +348,7 @@ async def test_feed_removed_during_run_changes_nothing(member: FeedHarness) -> N
 
     async with serve_http(shop) as url:
         member.add_feed(f"{url}/stock.csv")
-        assert "removed during the run" in (await member.run_feed()).trouble
+        assert "removed during the run" in (await member.run_feed()).error_message
     assert member.stock() == {}
     member.add_feed(member.write_csv(*make_rows(3)), name="other")
     assert (await member.run_feed("other")).new == 3

@@ -122,11 +122,11 @@ async def test_wrong_keys_are_reported_and_product_scope_suffices(member: FeedHa
     shop.exposes_settings = False
     async with serve_http(shop.handle) as url:
         member.add_feed(url, name="wrong", kind="woocommerce", secret="ck:wrong")
-        assert "Enter them again" in (await member.run_feed("wrong")).trouble
+        assert "Enter them again" in (await member.run_feed("wrong")).error_message
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS, currency="CHF")
         assert (await member.run_feed("shop")).new == 4
         member.add_feed(f"{url}/elsewhere", name="lost", kind="woocommerce", secret=KEYS)
-        assert "Check" in (await member.run_feed("lost")).trouble
+        assert "Check" in (await member.run_feed("lost")).error_message
 
 
 async def test_sale_is_deducted_from_shop_stock(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -271,7 +271,7 @@ async def test_only_full_run_requires_confirmation(member: FeedHarness, shop: Fa
         for _ in range(9):
             run = await member.run_scheduled("shop")
             assert (run.is_part, run.outcome) == (False, FeedRunStatus.NEEDS_CONFIRMATION)
-            assert "prices have dropped" in run.trouble
+            assert "prices have dropped" in run.error_message
 
 
 async def test_full_run_follows_failure(member: FeedHarness, shop: FakeWooCommerce) -> None:
@@ -324,7 +324,7 @@ async def test_shop_without_variations_endpoint_always_gets_full_run(
 
 async def test_unreachable_shop_is_retried(member: FeedHarness) -> None:
     member.add_feed("http://127.0.0.1:9", name="shop", kind="woocommerce", secret=KEYS)
-    assert "is not responding" in (await member.run_feed("shop")).trouble
+    assert "is not responding" in (await member.run_feed("shop")).error_message
     assert len(member.waited_s) == requests.MAX_ATTEMPTS - 1
 
 
@@ -371,7 +371,7 @@ async def test_keys_go_in_query_if_auth_header_is_stripped(member: FeedHarness) 
         assert (await member.run_feed("shop")).new == 2
         assert await member.sell("W1", 1) == "4"
         member.add_feed(url, name="wrong", kind="woocommerce", secret="ck_other:cs_other")
-        assert "Enter them again" in (await member.run_feed("wrong")).trouble
+        assert "Enter them again" in (await member.run_feed("wrong")).error_message
 
 
 @pytest.mark.parametrize(

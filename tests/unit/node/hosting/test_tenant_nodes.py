@@ -85,7 +85,7 @@ async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_pat
     (tmp_path / "stock.csv").write_text("sku,title\nP3,A jug\n", "utf-8")
     shop.run_operation(feed_operations.add_feed, name="till", address=str(tmp_path / "stock.csv"))
     run = await NodeRuntime(shop.core).feeds.run("till", FeedTrigger.MANUAL)
-    assert "used up its storage space" in run.trouble
+    assert "used up its storage space" in run.error_message
     shop.run_operation(inventory_operations.remove_listing, sku="P1")
     assert list_skus(shop) == ["P2"]
     shop.core.config = replace(shop.core.config, max_disk_mb=100)  # Control: succeeds with a larger quota.

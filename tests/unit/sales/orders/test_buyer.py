@@ -42,7 +42,7 @@ def test_order_completes_when_offline_seller_returns(order_env: OrderEnvironment
     order_env.net.offline.add("anna")
     order = order_env.buy(("flour", 2))
     details = order_env.view_order("bert", order)
-    assert (details["status"], [message["trouble"] for message in details["outgoing"]]) == ("asked", ["away"])
+    assert (details["status"], [message["error_message"] for message in details["outgoing"]]) == ("asked", ["away"])
     order_env.net.offline.clear()
     order_env.net.clock.tick(10)
     order_env.post.deliver_all()

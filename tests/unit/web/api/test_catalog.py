@@ -12,6 +12,7 @@ from typing import Any, cast
 from urllib.parse import quote
 
 import aiohttp
+import msgspec
 import pytest
 
 import coopnode
@@ -622,7 +623,7 @@ async def test_control_socket_serves_search(coop: LocalCoop) -> None:
     shop.publish_records([listing_record("s", "Saw")])
     async with running_node(shop) as node:
         control = ControlServer(node.node, ShutdownController())
-        body = await control._dispatch("search", {"text": "saw"})
+        body = msgspec.to_builtins(await control._dispatch("search", {"text": "saw"}))
         assert [item["sku"] for item in body["listings"]] == ["s"]
         assert await list_connected_peers(node.node) == []
 

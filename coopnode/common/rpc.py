@@ -1,0 +1,52 @@
+"""The base class for typed RPC requests, and their conversion from untyped data.
+
+Each feature defines its requests and results in `rpc_schemas.py`. The command line imports those modules, so they must
+stay cheap to import.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cache
+from typing import Any, ClassVar, Generic, TypeVar, get_args
+
+import msgspec
+
+from coopnode.common.errors import InvalidInputError
+
+ResultT = TypeVar("ResultT")
+RequestT = TypeVar("RequestT", bound="RpcRequest[Any]")
+
+
+class RpcRequest(msgspec.Struct, Generic[ResultT], forbid_unknown_fields=True, tag_field="operation"):
+    """The arguments of an operation. The type parameter is its result, which `--json` prints, and the tag is its name.
+
+    Example::
+
+        class GetOrder(RpcRequest[OrderView], tag="order.show"):
+            order: str
+    """
+
+    is_long_running: ClassVar[bool] = False
+    """Whether clients wait for the result without a timeout."""
+
+
+def get_operation_name(request_type: type[RpcRequest[Any]]) -> str:
+    """Return the name under which the control socket serves a request type."""
+    return str(request_type.__struct_config__.tag)
+
+
+@cache
+def get_result_type(request_type: type[RpcRequest[Any]]) -> Any:
+    """Return the result type that a request type declares."""
+    (result_type,) = get_args(request_type.__orig_bases__[0])  # type: ignore[attr-defined]
+    return result_type
+
+
+def parse_request(request_type: type[RequestT], arguments: Mapping[str, Any]) -> RequestT:
+    """Convert untrusted arguments to a request. Raises InvalidInputError for unknown, missing or mistyped ones."""
+    try:
+        request: RequestT = msgspec.convert(arguments, request_type)
+    except msgspec.ValidationError as error:
+        raise InvalidInputError("Invalid request: {reason}.", reason=str(error).replace("`", "'")[:200]) from None
+    return request
