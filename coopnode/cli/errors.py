@@ -83,7 +83,7 @@ def _convert_error(error: Exception) -> CommandError | None:
     if isinstance(error, (click.exceptions.Exit, click.ClickException, click.Abort, BrokenPipeError)):
         return None
     if isinstance(error, NodeError):
-        return CommandError(str(error), error.problem)
+        return CommandError(str(error), error.code)
     for module, name, code, message in _KNOWN_ERRORS:
         # A module that is not loaded cannot have raised the error.
         if module in sys.modules and isinstance(error, getattr(sys.modules[module], name)):

@@ -141,7 +141,7 @@ class SocketRpcClient:
         if status != 200:
             raise NodeError(
                 str(response.get("error", "The node rejected the request.")),
-                problem=str(response.get("problem", "error")),
+                code=str(response.get("code", "error")),
             )
         return response
 

@@ -180,7 +180,7 @@ def _wait_for_retry(retries: int, error: Exception) -> int:
         raise error
     if retries >= _MAX_RETRIES:
         raise NodeError(
-            "Lost the connection to the node: {reason}.", reason=error, status=503, problem="unreachable"
+            "Lost the connection to the node: {reason}.", reason=error, status=503, code="unreachable"
         ) from error
     time.sleep(RETRY_DELAY_S)
     return retries + 1

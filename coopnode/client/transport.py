@@ -104,7 +104,7 @@ class HttpTransport:
         """Send a request. Raises NodeError on an error response or a connection failure."""
         if not url.startswith(("http://", "https://")):
             raise NodeError(
-                "Invalid node URL '{url}': it must start with http:// or https://.", url=url, problem="bad_input"
+                "Invalid node URL '{url}': it must start with http:// or https://.", url=url, code="bad_input"
             )
         request = urllib.request.Request(url, body, {"Accept-Encoding": "gzip", **headers})  # noqa: S310 - - scheme checked above
         try:
@@ -119,7 +119,7 @@ class HttpTransport:
                 url=self.url,
                 reason=error,
                 status=503,
-                problem="unreachable",
+                code="unreachable",
             ) from error
         assert isinstance(response, http.client.HTTPResponse)
         return response
@@ -135,9 +135,9 @@ def _parse_error(error: urllib.error.HTTPError) -> NodeError:
         problem = msgspec.json.decode(body, type=ProblemDetails)
     except msgspec.DecodeError:
         return NodeError(
-            "Unexpected response with status {code}. Check that the URL points to a node.",
-            code=error.code,
+            "Unexpected response with status {http_status}. Check that the URL points to a node.",
+            http_status=error.code,
             status=error.code,
-            problem="no_node",
+            code="no_node",
         )
-    return NodeError(problem.detail, status=error.code, problem=problem.type.rpartition(":")[2])
+    return NodeError(problem.detail, status=error.code, code=problem.type.rpartition(":")[2])

@@ -25,28 +25,28 @@ class TranslatableError(Exception):
 
 
 class NodeError(TranslatableError):
-    """An error that the user can correct. `status` is its HTTP status code, and `problem` its machine-readable code."""
+    """An error that the user can correct. `status` is its HTTP status code, and `code` its machine-readable code."""
 
     def __init__(
-        self, message: str | Message, /, *, status: int = 409, problem: str = "conflict", **values: object
+        self, message: str | Message, /, *, status: int = 409, code: str = "conflict", **values: object
     ) -> None:
         super().__init__(message, **values)
         self.status = status
-        self.problem = problem
+        self.code = code
 
 
 class NotFoundError(NodeError):
     """The requested object does not exist."""
 
     def __init__(self, message: str | Message, /, **values: object) -> None:
-        super().__init__(message, status=404, problem="not_found", **values)
+        super().__init__(message, status=404, code="not_found", **values)
 
 
 class InvalidInputError(NodeError):
     """The input is invalid."""
 
-    def __init__(self, message: str | Message, /, *, problem: str = "bad_input", **values: object) -> None:
-        super().__init__(message, status=400, problem=problem, **values)
+    def __init__(self, message: str | Message, /, *, code: str = "bad_input", **values: object) -> None:
+        super().__init__(message, status=400, code=code, **values)
 
 
 def truncate_input(value: object) -> str:

@@ -470,7 +470,7 @@ class NodeContext:
             return self.consensus.publish_statement(tx, kind, fields)
         except ProtocolError as error:
             message = f"Invalid {kind}: {error.detail}."
-            raise InvalidInputError(message, problem=error.reason.value) from error
+            raise InvalidInputError(message, code=error.reason.value) from error
 
 
 def _head_to_item(head: SignedHead) -> GossipItem:

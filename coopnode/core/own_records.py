@@ -26,7 +26,7 @@ def publish_records(
             for collection, key, value in rows
         ]
     except ProtocolError as error:
-        raise InvalidInputError("Cannot publish: {detail}.", detail=error.detail, problem=error.reason.value) from error
+        raise InvalidInputError("Cannot publish: {detail}.", detail=error.detail, code=error.reason.value) from error
     tx.pending_edits.add(encoded)
     check_listing_quota(tx, context)
     return context.publish(tx)
@@ -64,7 +64,7 @@ def check_disk_quota(context: NodeContext) -> None:
         raise NodeError(
             "Your shop has used up its storage space. Remove something, or ask your host for more.",
             status=507,
-            problem="no_space",
+            code="no_space",
         )
 
 

@@ -94,7 +94,7 @@ def respond_to_rfq(
         )
     except ProtocolError as error:
         raise InvalidInputError(
-            "The response could not be sent: {detail}.", detail=error.detail, problem=error.reason.value
+            "The response could not be sent: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     return {
         "answer": thread_id.hex(),

@@ -295,7 +295,7 @@ def _write_entry(
         )
     except ProtocolError as error:
         raise InvalidInputError(
-            "This could not be saved: {detail}.", detail=error.detail, problem=error.reason.value
+            "This could not be saved: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     cached = _room_cache.get(room_entry.room_id)
     tx.goal_rooms.add_entry(
@@ -310,7 +310,7 @@ def _write_entry(
             if cached is not None:
                 _cache_room(room_entry.room_id, cached)  # Drop the rejected entry from the cache.
             raise InvalidInputError(
-                "This action is not possible: {detail}.", detail=record.detail, problem=record.reason.value
+                "This action is not possible: {detail}.", detail=record.detail, code=record.reason.value
             )
     tx.goal_rooms.add_room(room_entry.room_id, room_entry.at_ms)
     run_new_entries_hooks(mailbox, room_entry.room_id, [room_entry.entry_id])

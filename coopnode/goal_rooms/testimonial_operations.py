@@ -85,7 +85,7 @@ def write_testimonial(
         )
     except ProtocolError as error:
         raise InvalidInputError(
-            "The testimonial could not be saved: {detail}.", detail=error.detail, problem=error.reason.value
+            "The testimonial could not be saved: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     change = {"do": ChangeKind.TESTIMONIAL, "who": participant.party, "reference": signed.signed.to_bytes()}
     service.append_entry(mailbox, loaded, change, seat=seat)
@@ -263,7 +263,7 @@ def publish_testimonial(
         testimonials.check_testimonial(context, signed, context.member_id)
     except ProtocolError as error:
         raise InvalidInputError(
-            "This testimonial is invalid: {detail}.", detail=error.detail, problem=error.reason.value
+            "This testimonial is invalid: {detail}.", detail=error.detail, code=error.reason.value
         ) from (error)
     published = own_records.get_own_records(tx, context, TESTIMONIAL)
     rows: list[tuple[str, bytes, Json | None]] = [(TESTIMONIAL, signed.key, {"said": signed.signed.to_bytes()})]

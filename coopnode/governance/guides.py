@@ -157,7 +157,7 @@ def write_guide(
     if after_ms is not None and after_ms != visible_ms:
         raise InvalidInputError(
             "Someone saved a newer version while you were editing. Review it, then save again to replace it.",
-            problem="changed",
+            code="changed",
         )
     fields = {"title": title.strip(), "text": text.strip()} | ({"note": note.strip()} if note.strip() else {})
     post_commit = office_records.publish_office_records(

@@ -43,7 +43,7 @@ def publish_office_records(
             office_records.check_office_record(collection, value)
     except ProtocolError as error:
         raise InvalidInputError(
-            "This cannot be published: {detail}.", detail=error.detail, problem=error.reason.value
+            "This cannot be published: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     return own_records.publish_records(
         tx,

@@ -66,7 +66,7 @@ def submit_proposal(tx: Transaction, context: NodeContext, draft: ProposalDraft)
         voting.create_poll(proposal, replace(membership.roster, time_ms=now_ms))
     except ProtocolError as error:  # the rollback discards the signed statement
         message = f"This proposal cannot be put to a vote: {error.detail}."
-        raise InvalidInputError(message, problem=error.reason.value) from error
+        raise InvalidInputError(message, code=error.reason.value) from error
     return proposal, PostCommit(own_items=[item])
 
 

@@ -145,7 +145,7 @@ def _parse_listing_key(sku: str) -> bytes:
         return records.make_listing_key(sku)
     except ProtocolError as error:
         raise InvalidInputError(
-            "'{sku}' is not a valid SKU: {detail}.", sku=sku, detail=error.detail, problem=error.reason.value
+            "'{sku}' is not a valid SKU: {detail}.", sku=sku, detail=error.detail, code=error.reason.value
         ) from error
 
 

@@ -85,7 +85,7 @@ class ImageStore:
                     else "Free up disk space"
                 )
                 message = f"Could not save the image: {error.strerror}. {advice} and try again."
-                raise NodeError(message, status=507, problem="no_space") from error
+                raise NodeError(message, status=507, code="no_space") from error
             if self._own_bytes is not None and is_new:
                 self._own_bytes += len(resized)
         return digest
@@ -127,7 +127,7 @@ class ImageStore:
                 "settings. Images that no listing uses are deleted after a month.",
                 limit=self._max_own_bytes // MB,
                 status=507,
-                problem="no_space",
+                code="no_space",
             )
 
     # Cached images

@@ -221,7 +221,7 @@ def _parse_journal_input(
         journal.parse_journal_entry(value)
     except ProtocolError as error:
         raise InvalidInputError(
-            "Invalid journal entry: {detail}.", detail=error.detail, problem=error.reason.value
+            "Invalid journal entry: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     return value
 

@@ -141,9 +141,9 @@ class ControlServer:
             arguments = msgpack.unpackb(await request.read(), raw=False, strict_map_key=True) or {}
             result = await self._dispatch(request.match_info["name"], arguments)
         except (NodeError, StorageError) as error:
-            return _msgpack_response({"error": str(error), "problem": getattr(error, "problem", "store")}, status=409)
+            return _msgpack_response({"error": str(error), "code": getattr(error, "code", "store")}, status=409)
         except (TypeError, ValueError) as error:
-            return _msgpack_response({"error": f"Invalid command: {error}.", "problem": "bad_input"}, status=400)
+            return _msgpack_response({"error": f"Invalid command: {error}.", "code": "bad_input"}, status=400)
         return _msgpack_response(result, status=200)
 
     async def _dispatch(self, name: str, arguments: dict[str, Any]) -> object:

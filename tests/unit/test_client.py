@@ -114,11 +114,11 @@ async def test_response_cache_is_bounded(node: RunningNode, monkeypatch: pytest.
 async def test_errors_carry_the_servers_problem_details(node: RunningNode) -> None:
     with pytest.raises(NodeError, match="Product not found") as caught:
         await call_client(node, lambda api: api.get_listing("00" * 20, "x"))
-    assert (caught.value.status, caught.value.problem) == (404, "not_found")
-    for url, problem in (("http://127.0.0.1:1", "unreachable"), ("file:///etc/passwd", "bad_input")):
+    assert (caught.value.status, caught.value.code) == (404, "not_found")
+    for url, code in (("http://127.0.0.1:1", "unreachable"), ("file:///etc/passwd", "bad_input")):
         with pytest.raises(NodeError) as caught:
             ApiClient(url).get_status()
-        assert caught.value.problem == problem
+        assert caught.value.code == code
     with pytest.raises(NodeError, match="Check that the URL points to a node"):
         await asyncio.to_thread(lambda: ApiClient(node.url + "/nowhere").get_status())
 

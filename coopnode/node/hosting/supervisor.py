@@ -99,7 +99,7 @@ class TenantSupervisor:
             try:
                 return self.locate_tenant(name)
             except NodeError as error:
-                if error.problem != OPENING or self._has_exited(name):
+                if error.code != OPENING or self._has_exited(name):
                     raise
             await asyncio.sleep(READY_POLL_INTERVAL_S)
         return self.locate_tenant(name)
@@ -126,7 +126,7 @@ class TenantSupervisor:
         """
         supervised = self._processes.get(name)
         if supervised is None:
-            raise NodeError("This shop is currently closed.", status=503, problem="closed")
+            raise NodeError("This shop is currently closed.", status=503, code="closed")
         with tempfile.TemporaryDirectory(dir=supervised.tenant.data_dir.path.parent) as directory:
             file = Path(directory) / "shop.coopnode"
             await self.stop_tenant(name)
@@ -145,19 +145,19 @@ class TenantSupervisor:
         if supervised is None:
             tenant = self.tenants.get(name)
             if tenant.status is TenantStatus.MOVED:
-                raise NodeError("This shop has moved to another address.", status=410, problem="moved")
+                raise NodeError("This shop has moved to another address.", status=410, code="moved")
             if (
                 not self._url and tenant.status is TenantStatus.OPEN
             ):  # the host accepts requests shortly before `start` is called
                 raise self._starting_error()
-            raise NodeError("This shop is currently closed.", status=503, problem="closed")
+            raise NodeError("This shop is currently closed.", status=503, code="closed")
         run_info = read_runtime_info(supervised.tenant.data_dir)
         if supervised.process is None or run_info is None or run_info.pid != supervised.process.pid:
             raise self._starting_error()
         return supervised.tenant, run_info.url
 
     def _starting_error(self) -> NodeError:
-        return NodeError("This shop is starting up. Please try again in a moment.", status=503, problem=OPENING)
+        return NodeError("This shop is starting up. Please try again in a moment.", status=503, code=OPENING)
 
     def _has_exited(self, name: str) -> bool:
         """Return whether a tenant has exited and is waiting to be restarted."""

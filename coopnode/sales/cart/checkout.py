@@ -79,7 +79,7 @@ def check_out(
         raise NodeError(
             "This site cannot take orders right now. Please order through another member's site.",
             status=503,
-            problem="no_orders",
+            code="no_orders",
         )
     roster = context.require_membership().roster
     for draft in drafts:

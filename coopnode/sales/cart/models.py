@@ -183,4 +183,4 @@ def _validate_item(item: CartItem) -> CartItem:
 
 
 def _cart_full_error() -> InvalidInputError:
-    return InvalidInputError("Your cart is full. Check out before adding more items.", problem="cart_full")
+    return InvalidInputError("Your cart is full. Check out before adding more items.", code="cart_full")

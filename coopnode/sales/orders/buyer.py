@@ -88,7 +88,7 @@ def request_quote(
         events.validate_private_fields(private)
     except ProtocolError as error:
         raise InvalidInputError(
-            "Cannot place this order: {detail}.", detail=error.detail, problem=error.reason.value
+            "Cannot place this order: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     thread_id = mailbox.context.env.random_bytes(messages.THREAD_ID_BYTES)
     save_authorization(mailbox, thread_id, checkout_id, private, price_limit or PriceLimit(-1, ""))

@@ -155,14 +155,14 @@ def describe_rejection(reason: RejectionReason | None) -> str:
     return labels.get(reason, _("Ignored: it conflicts with earlier events."))
 
 
-def describe_action_error(problem: str) -> str:
+def describe_action_error(code: str) -> str:
     """Return the user message for a rejection code, or "" if the error's own message applies."""
     labels = {
         RejectionReason.WRONG_TURN.value: _("This order has changed. Check its current status."),
         RejectionReason.WRONG_QUOTE.value: _("There is a newer quote. Please review it first."),
         RejectionReason.TOO_MUCH.value: _("That is more than remains in this order."),
     }
-    return labels.get(problem, "")
+    return labels.get(code, "")
 
 
 def describe_pending_delivery(delivery: OutboxEntry, name: str) -> str:

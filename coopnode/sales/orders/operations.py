@@ -280,7 +280,7 @@ def send_order_event(
             )
     except ProtocolError as error:
         raise InvalidInputError(
-            "Invalid order action: {detail}.", detail=error.detail, problem=error.reason.value
+            "Invalid order action: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     event = next(
         candidate
@@ -291,7 +291,7 @@ def send_order_event(
         raise InvalidInputError(
             "This action is not possible now: {order}.",
             order=_replace_line_numbers(order, event.detail),
-            problem=event.reason.value,
+            code=event.reason.value,
         )
 
 
@@ -307,7 +307,7 @@ def _validate_event(order: OrderState, side: OrderSide, kind: OrderEventKind, fi
         transitions.get_next_status(side, kind, order.status)
     except ProtocolError as error:
         raise InvalidInputError(
-            "This action is not possible now: {detail}.", detail=error.detail, problem=error.reason.value
+            "This action is not possible now: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     required, optional = events.EVENT_SCHEMAS[kind]
     _validate_fields(fields, required | optional)
@@ -318,14 +318,12 @@ def _validate_fields(fields: Mapping[str, Any], shapes: Mapping[str, validation.
     for name, value in fields.items():
         if name not in shapes:
             raise InvalidInputError(
-                "Invalid input: unknown field '{name}'.", name=str(name)[:40], problem=RejectionReason.WRONG_SHAPE
+                "Invalid input: unknown field '{name}'.", name=str(name)[:40], code=RejectionReason.WRONG_SHAPE
             )
         try:
             shapes[name](value, name)
         except ProtocolError as error:
-            raise InvalidInputError(
-                "Invalid input: {detail}.", detail=error.detail, problem=error.reason.value
-            ) from error
+            raise InvalidInputError("Invalid input: {detail}.", detail=error.detail, code=error.reason.value) from error
 
 
 def _get_default_fields(

@@ -118,7 +118,7 @@ def check_can_accept(mailbox: MessageBox, thread_id: bytes, order: OrderState, q
                 "Only {available} of '{title}' left in stock. Accept a lower quantity or update your stock first.",
                 available=available,
                 title=line.quoted["title"],
-                problem=RejectionReason.TOO_MUCH.value,
+                code=RejectionReason.TOO_MUCH.value,
             )
 
 

@@ -144,7 +144,7 @@ def request_license(
         mailbox.send(LICENSE, body, thread_id=thread_id, to=[messages.make_party_id(seller)])
     except ProtocolError as error:
         raise InvalidInputError(
-            "Cannot request the license: {detail}.", detail=error.detail, problem=error.reason.value
+            "Cannot request the license: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
     return {
         "member": seller.hex(),

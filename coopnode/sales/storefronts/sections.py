@@ -108,7 +108,7 @@ def add_section_item(
     listing, name = _require_listing(tx, context, seller, sku), CatalogReader(tx, context).get_member_name(seller)
     if SellerTerms(tx, context, seller).get_commission_bp(context.member_id, sku, listing) is None:
         raise InvalidInputError(
-            "{name} has not licensed this product to you. Request a license first.", name=name, problem=UNLICENSED
+            "{name} has not licensed this product to you. Request a license first.", name=name, code=UNLICENSED
         )
     row = [seller, sku, packs, text.strip()]
     items = [row if item[:2] == row[:2] else item for item in existing.items]  # keep its position

@@ -64,7 +64,7 @@ class PlannerClient:
         Raises InvalidProblemError for an inconsistent problem, and NodeError if the queue is full or the process fails.
         """
         if self._queued >= MAX_QUEUED:
-            raise NodeError("Too many trips are being planned. Try again in a moment.", status=503, problem="busy")
+            raise NodeError("Too many trips are being planned. Try again in a moment.", status=503, code="busy")
         self._queued += 1
         try:
             async with self._lock:

@@ -56,7 +56,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "guide.write", for_members="for_members" in form, after_ms=after_ms, **fields
             )
         except NodeError as error:
-            if error.problem == "changed":  # edit conflict: saving again overwrites the current version
+            if error.code == "changed":  # edit conflict: saving again overwrites the current version
                 latest_ms = await get_latest_version_ms(fields["name"], fields["language"])
                 form = {**form, **base_version_fields(fields["language"], latest_ms)}
             return await render(request, form, translate_message(error), 400)

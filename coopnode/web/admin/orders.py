@@ -77,7 +77,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             )
         except NodeError as error:
             return await render_order(
-                request, form, order_labels.describe_action_error(error.problem) or translate_message(error), 400
+                request, form, order_labels.describe_action_error(error.code) or translate_message(error), 400
             )
         return see_other(f"{PATH}/{order}", side=form.get("side", ""), done="stepped")
 

@@ -60,7 +60,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             raise NodeError(
                 "The export contains your keys. For security, log out and log in again first.",
                 status=403,
-                problem="login",
+                code="login",
             )
         return web.Response(status=204, headers={HOST_COMMAND_HEADER: f"{EXPORT_COMMAND} {code}"})
 

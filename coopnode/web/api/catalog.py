@@ -325,7 +325,7 @@ def require_coop(node: NodeRuntime) -> CoopMembership:
     """Return the node's membership. Raises NodeError if it has not joined a co-op."""
     membership = node.context.membership
     if membership is None:
-        raise NodeError("This site is not part of a co-op yet.", problem="no_coop")
+        raise NodeError("This site is not part of a co-op yet.", code="no_coop")
     return membership
 
 

@@ -79,24 +79,24 @@ def create_routes(node: NodeRuntime) -> list[web.RouteDef]:
         # This content type triggers a CORS preflight, which fails, so web pages cannot post here.
         if request.content_type not in endpoints.APPLICATIONS.request_media_types:
             raise NodeError(
-                "An application must be sent as {msgpack}.", msgpack=MSGPACK, status=415, problem="unsupported_type"
+                "An application must be sent as {msgpack}.", msgpack=MSGPACK, status=415, code="unsupported_type"
             )
         try:
             body = decode(await request.read(), 2 * MAX_STATEMENT_BYTES + 256)
             invitation, application = validation.check_row(body, _APPLICATION_SHAPE)
         except ProtocolError as error:
             raise InvalidInputError(
-                "Invalid application: {detail}.", detail=error.detail, problem=error.reason.value
+                "Invalid application: {detail}.", detail=error.detail, code=error.reason.value
             ) from error
         invitation_result, application_result = await node.ingest_items(
             [(ItemKind.STATEMENT, statement) for statement in (invitation, application)], None
         )
         if application_result.status in (IngestStatus.REJECTED, IngestStatus.DEFERRED):
             if application_result.status is IngestStatus.DEFERRED and invitation_result.reason is not None:
-                raise NodeError(invitation_result.detail, problem=RejectionReason.INVITATION_VOID.value)
+                raise NodeError(invitation_result.detail, code=RejectionReason.INVITATION_VOID.value)
             raise NodeError(
                 application_result.detail,
-                problem="" if application_result.reason is None else application_result.reason.value,
+                code="" if application_result.reason is None else application_result.reason.value,
             )
         return web.Response(status=202)
 

@@ -69,13 +69,13 @@ def create_routes(node: NodeRuntime) -> Iterator[web.RouteDef]:
             require_coop(node)
             if request.content_type != MSGPACK:  # web pages cannot send this type without a CORS preflight
                 raise NodeError(
-                    "Messages must be sent as {msgpack}.", msgpack=MSGPACK, status=415, problem="unsupported_type"
+                    "Messages must be sent as {msgpack}.", msgpack=MSGPACK, status=415, code="unsupported_type"
                 )
             try:
                 return await handler(request)
             except ProtocolError as error:
                 raise InvalidInputError(
-                    "Invalid message: {detail}.", detail=error.detail, problem=error.reason.value
+                    "Invalid message: {detail}.", detail=error.detail, code=error.reason.value
                 ) from error
 
         checked.__doc__ = handler.__doc__
@@ -95,7 +95,7 @@ async def _read_body(request: web.Request) -> bytes:
                 "A message request must not exceed {limit} bytes.",
                 limit=MAX_PACKET_BATCH_BYTES,
                 status=413,
-                problem="too_large",
+                code="too_large",
             )
     return bytes(data)
 

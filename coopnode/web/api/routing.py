@@ -73,7 +73,7 @@ def parse_query(request: web.Request, request_type: type[RequestT]) -> RequestT:
 async def parse_json_body(request: web.Request, request_type: type[RequestT]) -> RequestT:
     """Parse a JSON body. Raises InvalidInputError, or NodeError for another content type."""
     if request.content_type != JSON:
-        raise NodeError("The request body must be {json}.", json=JSON, status=415, problem="unsupported_type")
+        raise NodeError("The request body must be {json}.", json=JSON, status=415, code="unsupported_type")
     try:
         return msgspec.json.decode(await request.read(), type=request_type)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:

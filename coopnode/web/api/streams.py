@@ -54,7 +54,7 @@ class StreamLimiter:
         if self._active.total() >= self._max_total or (
             client is not None and self._active[client] >= self._max_per_client
         ):
-            raise NodeError("Too many concurrent streams. Try again in a moment.", status=503, problem="busy")
+            raise NodeError("Too many concurrent streams. Try again in a moment.", status=503, code="busy")
         self._active[client] += 1
         try:
             yield

@@ -36,7 +36,7 @@ def check_host(request: web.Request, public_url: str) -> None:
         name=hostname,
         url=url,
         status=421,
-        problem="wrong_host",
+        code="wrong_host",
     )
 
 
@@ -77,7 +77,7 @@ def _csrf_error() -> NodeError:
         "This form has expired or was sent from another site. Nothing was changed. Go back, reload the page "
         "and try again.",
         status=403,
-        problem="foreign_form",
+        code="foreign_form",
     )
 
 

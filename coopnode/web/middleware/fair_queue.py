@@ -170,9 +170,7 @@ def create_search_limit_middleware(node: NodeRuntime) -> Middleware:
                 await stack.enter_async_context(limiters[0].acquire(SearchClient(client)))
                 return await _handle_if_connected(request, handler)
         except QueueFullError as error:
-            raise NodeError(
-                "Search is busy right now. Try again in a few seconds.", status=503, problem="busy"
-            ) from error
+            raise NodeError("Search is busy right now. Try again in a few seconds.", status=503, code="busy") from error
 
     return limit_searches
 

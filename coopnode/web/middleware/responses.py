@@ -126,7 +126,7 @@ async def error_middleware(request: web.Request, handler: Handler) -> web.Stream
     try:
         return await handler(request)
     except NodeError as error:
-        status, kind, detail = error.status, error.problem, error.message
+        status, kind, detail = error.status, error.code, error.message
     except (StorageUnavailableError, StaleDatabaseError):  # buyers cannot fix this; the admin pages show the details
         status, kind, detail = (
             503,
@@ -181,17 +181,17 @@ async def validate_request_middleware(request: web.Request, handler: Handler) ->
     Guessing an encoding could answer a different query, and a small compressed body can expand to gigabytes.
     """
     if hdrs.CONTENT_ENCODING in request.headers:
-        raise NodeError("Compressed request bodies are not supported.", status=415, problem="packed_body")
+        raise NodeError("Compressed request bodies are not supported.", status=415, code="packed_body")
     if len(request.raw_path) > MAX_URL_BYTES:
         raise NodeError(
-            "The URL must not exceed {limit} bytes.", limit=MAX_URL_BYTES, status=414, problem="address_too_long"
+            "The URL must not exceed {limit} bytes.", limit=MAX_URL_BYTES, status=414, code="address_too_long"
         )
     try:
         decoded = unquote_to_bytes(request.raw_path).decode()
     except UnicodeError:
         decoded = ""
     if not decoded or _BROKEN_ESCAPE.search(request.raw_path):
-        raise InvalidInputError("The URL is not percent-encoded UTF-8.", problem="bad_encoding")
+        raise InvalidInputError("The URL is not percent-encoded UTF-8.", code="bad_encoding")
     return await handler(request)
 
 
@@ -268,7 +268,7 @@ def require_acceptable(request: web.Request, content_type: str) -> None:
             "This endpoint only returns {content_type}.",
             content_type=content_type,
             status=406,
-            problem="not_acceptable",
+            code="not_acceptable",
         )
 
 

@@ -148,7 +148,7 @@ class LoginThrottle:
                 "Too many failed attempts. Try again in {minutes} min, or use `coopnode login`.",
                 minutes=minutes,
                 status=429,
-                problem="too_many_tries",
+                code="too_many_tries",
             )
 
     def record_attempt(self, now_ms: int, *, success: bool) -> None:

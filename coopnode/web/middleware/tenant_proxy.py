@@ -119,7 +119,7 @@ class TenantProxy:
                 if command is None:
                     return await _rewrite_response(request, prefix, upstream)
         except (aiohttp.ClientConnectionError, TimeoutError) as error:
-            raise NodeError("This shop is temporarily unavailable.", status=503, problem="closed") from error
+            raise NodeError("This shop is temporarily unavailable.", status=503, code="closed") from error
 
         if command == CLOSE_COMMAND:
             await supervisor.mark_moved(tenant.name)
@@ -167,7 +167,7 @@ class _TenantDiskQuota:
             raise NodeError(
                 "Your shop has reached its storage limit. Delete something or ask your host for more space.",
                 status=507,
-                problem="no_space",
+                code="no_space",
             )
 
 

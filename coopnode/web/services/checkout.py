@@ -119,7 +119,7 @@ class CheckoutService:
         """Rate limit a guest's goal room actions, across web pages and API."""
         now_ms = self._node.context.env.monotonic_ms()
         if self._action_limiter.acquire(f"{guest.room_id.hex()} {guest.seat}", now_ms).wait_ms:
-            raise NodeError("Too many actions. Wait a minute and try again.", status=429, problem="slow")
+            raise NodeError("Too many actions. Wait a minute and try again.", status=429, code="slow")
 
     async def _is_within_limits(self, request: web.Request) -> bool:
         node = self._node
@@ -141,9 +141,9 @@ class CheckoutService:
 
     async def _check_guest_limits(self, request: web.Request, disabled_message: str, limit_message: str) -> None:
         if not self.accepts_guests:
-            raise NodeError(disabled_message, status=404, problem="no_guests")
+            raise NodeError(disabled_message, status=404, code="no_guests")
         if not await self._is_within_limits(request):
-            raise NodeError(limit_message, status=429, problem="too_many_orders")
+            raise NodeError(limit_message, status=429, code="too_many_orders")
 
     async def _wait_for_sellers(self, access_token: str) -> None:
         """Wait until every seller has responded or is known to be offline, up to `SELLER_WAIT_MS`."""

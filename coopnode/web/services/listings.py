@@ -148,7 +148,7 @@ def get_local_listing(catalog: CatalogReader, member_id: bytes, sku: str) -> Jso
                 "This seller's catalog is not stored on this site. {unreachable_message}",
                 unreachable_message=UNREACHABLE_MESSAGE,
                 status=503,
-                problem="elsewhere",
+                code="elsewhere",
             )
         # Without the note, data that is not replicated (such as stock) would look as if the seller never published it.
         return listing | {
@@ -182,7 +182,7 @@ def _unreachable_error(node: NodeRuntime) -> NodeError:
         node=_describe_replica(node),
         unreachable_message=UNREACHABLE_MESSAGE,
         status=503,
-        problem="elsewhere",
+        code="elsewhere",
     )
 
 

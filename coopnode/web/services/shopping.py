@@ -64,7 +64,7 @@ class ShoppingService:
         lines = shopping_list.parse_lines()
         if self._queued >= MAX_QUEUED_LISTS:
             raise NodeError(
-                "Too many shopping lists are being processed. Try again in a moment.", status=503, problem="busy"
+                "Too many shopping lists are being processed. Try again in a moment.", status=503, code="busy"
             )
         if self._warmup_task is None or self._warmup_task.done():
             self._warmup_task = asyncio.create_task(self._planner.warm_up())  # a planning request usually follows
@@ -114,7 +114,7 @@ class ShoppingService:
     async def _solve_exactly(self, problem: PurchaserProblem, mode: PlanningMode, prove_s: int) -> PurchasePlan:
         """Return a plan with its optimality bound. Uses a dedicated process so other plans are not delayed."""
         if len(self._solvers) >= MAX_CONCURRENT_SOLVERS:
-            raise NodeError("Too many routes are being optimized. Try again in a moment.", status=503, problem="busy")
+            raise NodeError("Too many routes are being optimized. Try again in a moment.", status=503, code="busy")
         solver = PlannerClient()
         self._solvers.add(solver)
         try:

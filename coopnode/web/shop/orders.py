@@ -128,11 +128,11 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         except NodeError as error:
             if error.status == 404:
                 raise
-            is_rejection = error.problem in set(RejectionReason)
+            is_rejection = error.code in set(RejectionReason)
             return await render_orders(
                 request,
                 access_token,
-                order_labels.describe_rejection(RejectionReason(error.problem))
+                order_labels.describe_rejection(RejectionReason(error.code))
                 if is_rejection
                 else translate_message(error),
             )

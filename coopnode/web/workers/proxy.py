@@ -79,13 +79,13 @@ class NodeProxy:
         assert self._client is not None
         if request.headers.get(hdrs.UPGRADE, "").lower() == "websocket":
             raise NodeError(
-                "Peers must connect to the node itself, not to its workers.", status=421, problem="misdirected"
+                "Peers must connect to the node itself, not to its workers.", status=421, code="misdirected"
             )
         if any(WORKER_VIA in line for line in request.headers.getall(hdrs.VIA, ())):
             raise NodeError(
                 "Proxy loop detected: `--node` points to the workers instead of the node.",
                 status=508,
-                problem="loop",
+                code="loop",
             )
         headers = [
             *filter_proxy_headers(request.headers),
@@ -108,5 +108,5 @@ class NodeProxy:
             raise NodeError(
                 "This feature is temporarily unavailable, but you can still search. Try again in a minute.",
                 status=503,
-                problem="node_away",
+                code="node_away",
             ) from error

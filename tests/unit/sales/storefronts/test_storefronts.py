@@ -55,7 +55,7 @@ def get_commissions(
 def test_unlicensed_product_cannot_be_added(storefront_env: StorefrontEnvironment) -> None:
     with pytest.raises(InvalidInputError, match="has not licensed this product to you") as error:
         storefront_env.add_item("flour")
-    assert error.value.problem == "unlicensed"
+    assert error.value.code == "unlicensed"
     storefront_env.grant_license()
     storefront_env.add_item("flour")
     assert storefront_env.get_visible_skus() == storefront_env.get_visible_skus("cleo") == {SECTION_NAME: ["flour"]}

@@ -546,7 +546,7 @@ async def test_failed_peer_connection_closes_only_its_socket(
 
 def raised_problem_types() -> set[str]:
     sources = (Path(str(module.__file__)) for module in (catalog, app, peer_bootstrap, rpc, responses))
-    return {kind for source in sources for kind in re.findall(r'problem="([a-z_]+)"', source.read_text("utf-8"))}
+    return {kind for source in sources for kind in re.findall(r'\bcode="([a-z_]+)"', source.read_text("utf-8"))}
 
 
 def api_docs() -> str:
