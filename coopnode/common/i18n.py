@@ -1,7 +1,8 @@
 """Internationalization: translation, and locale-aware number and date formatting.
 
 Source strings are English; translations are gettext catalogs in `locale/`. The locale is a context variable set per
-request with `use_locale`, and defaults to English.
+request with `use_locale`, and defaults to English. Formats come from the Unicode CLDR through Babel, which is imported
+on first use so that the command line starts quickly.
 """
 
 from __future__ import annotations
@@ -11,26 +12,27 @@ import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from copy import copy
 from dataclasses import dataclass
-from datetime import UTC, datetime
-from functools import cache
+from datetime import UTC, date, datetime
+from decimal import Decimal, localcontext
+from functools import cache, lru_cache
 from pathlib import Path
 from string import Formatter
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from babel import Locale
 
 LANGUAGES = {"en": "English", "de": "Deutsch", "fr": "Français"}
 ENGLISH = "en"
 LOCALE_DIR = Path(__file__).parents[1] / "locale"
 DOMAIN = "coopnode"
 
-_SEPARATORS = {"en": (".", ","), "de": (",", "."), "fr": (",", "\u202f")}
-"""The decimal separator and the thousands separator."""
-_MONTHS = {
-    "en": "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec",
-    "de": "Jan. Feb. März Apr. Mai Juni Juli Aug. Sep. Okt. Nov. Dez.",
-    "fr": "janv. févr. mars avr. mai juin juil. août sept. oct. nov. déc.",
-}
-_NUMBER_PATTERN = re.compile(r"([0-9]+)(?:\.([0-9]+))?")
+_CLDR_LOCALES = {ENGLISH: "en_GB"}
+"""Plain "en" means American formats, which put the month before the day."""
+_MAX_DIGITS = 100
+"""The precision of formatting. Python's default of 28 digits is too small for some numbers that peers can send."""
 _current_locale: ContextVar[str] = ContextVar("locale", default=ENGLISH)
 
 
@@ -121,45 +123,77 @@ def translate_message(text: Message | Exception | str) -> str:
 
 def format_integer(number: int) -> str:
     """Format an integer with thousands separators: "10,000"."""
-    return f"{number:,}".replace(",", _SEPARATORS[get_locale()][1])
+    return str(number) if 0 <= number < 1_000 else format_decimal(number)
 
 
-def format_decimal(text: str) -> str:
-    """Localize a number such as "1234.50": "1,234.50" or "1.234,50"."""
-
-    def localize(match: re.Match[str]) -> str:
-        integer, fraction = match.groups()
-        return format_integer(int(integer)) + (f"{_SEPARATORS[get_locale()][0]}{fraction}" if fraction else "")
-
-    return _NUMBER_PATTERN.sub(localize, text, count=1)
+def format_decimal(number: Decimal | int | str) -> str:
+    """Format a number with all of its decimal places. "1234.50" becomes "1,234.50" or "1.234,50"."""
+    return _format_number(str(number), None, get_locale())
 
 
-def format_date(time: datetime) -> str:
-    """Format a date: "14 Mar 2027"."""
-    dot = "." if get_locale() == "de" else ""
-    return f"{time.day}{dot} {_MONTHS[get_locale()].split()[time.month - 1]} {time.year}"
+def format_scaled(value: int, places: int) -> str:
+    """Format `value / 10**places` without trailing zeros. 2500 with three places is "2.5"."""
+    while places and value % 10 == 0:
+        value, places = value // 10, places - 1
+    return format_decimal(f"{value}e-{places}")
+
+
+def format_currency(amount: Decimal, currency: str) -> str:
+    """Format an amount with all of its decimal places: "€1,234.50", "1.234,50 €", "CHF 12.00"."""
+    return _format_number(str(amount), currency, get_locale())
+
+
+@lru_cache(maxsize=4_096)
+def _format_number(number_text: str, currency: str | None, language: str) -> str:
+    """Take the number as text, because `Decimal("1.0")` and `Decimal("1")` would share a cache entry."""
+    from babel import numbers
+
+    number, locale = Decimal(number_text), _get_cldr_locale(language)
+    pattern = locale.decimal_formats[None] if currency is None else locale.currency_formats["standard"]
+    if currency is not None and numbers.get_currency_symbol(currency, locale)[-1].isalpha():
+        # Babel does not apply CLDR's currency spacing, which separates a symbol that ends in a letter from the digits.
+        pattern = numbers.parse_pattern(pattern.pattern.replace("¤#", "¤\u00a0#"))
+    pattern = copy(pattern)
+    pattern.frac_prec = (max(0, -int(number.as_tuple().exponent)),) * 2
+    with localcontext(prec=_MAX_DIGITS):
+        return str(pattern.apply(number, locale, currency=currency, currency_digits=False))
+
+
+def format_calendar_date(day: date) -> str:
+    """Format a date: "14 Mar 2027", "14.03.2027"."""
+    from babel import dates
+
+    return dates.format_date(day, "medium", _get_cldr_locale(get_locale()))
+
+
+def format_local_datetime(time: datetime) -> str:
+    """Format a date and time without converting or naming its time zone: "14 Mar 2027, 08:05"."""
+    from babel import dates
+
+    return (
+        f"{format_calendar_date(time)}, "
+        f"{dates.format_time(time.time(), 'short', locale=_get_cldr_locale(get_locale()))}"
+    )
+
+
+def format_date(time_ms: int) -> str:
+    """Format the UTC date of a timestamp: "14 Mar 2027"."""
+    time = to_datetime(time_ms)
+    return _("the far future") if time is None else format_calendar_date(time)
 
 
 def format_datetime(time_ms: int) -> str:
     """Format a timestamp in UTC: "14 Mar 2027, 18:00 UTC"."""
+    time = to_datetime(time_ms)
+    return _("the far future") if time is None else f"{format_local_datetime(time)} UTC"
+
+
+def to_datetime(time_ms: int) -> datetime | None:
+    """Convert milliseconds since the epoch to UTC, or return None if the year would be out of range."""
     try:
-        time = datetime.fromtimestamp(time_ms / 1000, UTC)
+        return datetime.fromtimestamp(time_ms / 1000, UTC)
     except (OverflowError, ValueError, OSError):
-        return _("the far future")
-    return f"{format_date(time)}, {time:%H:%M} UTC"
-
-
-def split_datetimes(text: str) -> Iterator[tuple[str, datetime | None]]:
-    """Split text at timestamps produced by `format_datetime`, yielding (text, datetime or None)."""
-    months = _MONTHS[get_locale()].split()
-    pattern = re.compile(rf"(\d{{1,2}})\.? ({'|'.join(map(re.escape, months))}) (\d{{4}}), (\d\d):(\d\d) UTC")
-    end = 0
-    for match in pattern.finditer(text):
-        date, month, year, hour, minute = match.groups()
-        yield text[end : match.start()], None
-        yield match[0], datetime(int(year), months.index(month) + 1, int(date), int(hour), int(minute), tzinfo=UTC)
-        end = match.end()
-    yield text[end:], None
+        return None
 
 
 def negotiate_locale(accept_language: str) -> str:
@@ -175,6 +209,13 @@ def negotiate_locale(accept_language: str) -> str:
 def find_supported_locale(tags: Iterable[str]) -> str | None:
     """Return the first supported language among `tags`, or None."""
     return next((tag for tag in tags if tag in LANGUAGES), None)
+
+
+@cache
+def _get_cldr_locale(language: str) -> Locale:
+    from babel import Locale
+
+    return Locale.parse(_CLDR_LOCALES.get(language, language))
 
 
 @cache

@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable
 from decimal import Decimal
 
+from coopnode.common import i18n
 from coopnode.common.errors import ParseError
 from coopnode.protocol.limits import MAX_PRICE_MINOR, MAX_QUANTITY_MILLI
 
@@ -94,6 +95,11 @@ def parse_amount(text: str, currency: str) -> int:
 def format_minor(price_minor: int, currency: str) -> str:
     """Format a price so that `parse_price` can read it: "4.20 EUR", "1000 JPY", "1.250 KWD"."""
     return f"{format_amount(price_minor, currency)} {currency}"
+
+
+def format_money(amount_minor: int, currency: str) -> str:
+    """Format an amount for people, in the current locale: "€1,234.50", "1.234,50 €"."""
+    return i18n.format_currency(to_decimal(amount_minor, currency), currency)
 
 
 def format_amount(amount_minor: int, currency: str) -> str:

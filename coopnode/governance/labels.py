@@ -107,8 +107,7 @@ def format_duration(ms: int) -> str:
 
 def format_percent(share_bp: int) -> str:
     """Format basis points, such as "50 %" or "66.67 %"."""
-    whole, rest = divmod(share_bp, 100)
-    return i18n.format_decimal(f"{whole}.{rest:02}".rstrip("0").rstrip(".")) + " %"
+    return f"{i18n.format_scaled(share_bp, 2)} %"
 
 
 def format_policy_value(name: str, value: PolicyValue) -> str:

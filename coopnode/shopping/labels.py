@@ -159,5 +159,4 @@ def serialize_rfq(rfq: PublishedRfq, now_ms: int) -> Json:
 
 
 def _format_milli(number: int) -> str:
-    integer_part, fraction = divmod(number, _MILLI_PER_UNIT)
-    return i18n.format_decimal(f"{integer_part}.{fraction:03d}".rstrip("0").rstrip("."))
+    return i18n.format_scaled(number, 3)

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import re
 
+import msgspec
 import pytest
 
 from coopnode.common import i18n
+from coopnode.common.errors import InvalidInputError, ParseError
+from coopnode.common.i18n import Message
+from coopnode.common.money import format_money, parse_price
 from coopnode.web.rendering import filters
 from tests.tools.translations import (
     TRANSLATED_LANGUAGES,
@@ -16,7 +20,7 @@ from tests.tools.translations import (
     load_catalog,
 )
 
-PLACEHOLDER = re.compile(r"\{\w+\}")
+PLACEHOLDER = re.compile(r"\{[^}]+\}")
 
 
 @pytest.mark.filterwarnings("ignore")
@@ -42,20 +46,12 @@ def test_compiled_catalog_is_up_to_date(language: str) -> None:
     assert get_catalog_path(language, "mo").read_bytes() == compile_catalog(load_catalog(language))
 
 
-@pytest.mark.parametrize("language", i18n.LANGUAGES)
-def test_timestamps_in_text_are_detected(language: str) -> None:
-    with i18n.use_locale(language):
-        for month in range(12):
-            time_ms = (1_800_000_000 + month * 30 * 86_400) // 60 * 60_000
-            text = f"From {i18n.format_datetime(time_ms)} on <b>."
-            (before, _), (timestamp, time), (after, _) = i18n.split_datetimes(text)
-            assert (before, timestamp, after) == ("From ", i18n.format_datetime(time_ms), " on <b>.")
-            assert time is not None
-            assert time.timestamp() * 1_000 == time_ms
-            assert (
-                filters.mark_up_times(text)
-                == f'From <time datetime="{time:%Y-%m-%dT%H:%MZ}">{timestamp}</time> on &lt;b&gt;.'
-            )
+def test_timestamps_in_a_message_are_marked_up_and_values_are_escaped() -> None:
+    message = Message("<From> {start:datetime}: {rest}", start=0, rest=Message("{name} & co", name="<b>\u202e"))
+    assert filters.render_message(message) == (
+        '&lt;From&gt; <time datetime="1970-01-01T00:00Z">1 Jan 1970, 00:00 UTC</time>: &lt;b&gt; &amp; co'
+    )
+    assert filters.render_message(Message("<b>{0}")) == "&lt;b&gt;{0}"
 
 
 @pytest.mark.parametrize(
@@ -76,10 +72,10 @@ def test_language_is_negotiated_from_accept_language(accepted: str, language: st
 @pytest.mark.parametrize(
     ("language", "expected"),
     [
-        ("en", ("€1,234.50", "1,234.50\u00a0CHF", "12,000", "2.5 kg in stock", "5.5 %", "14 Mar 2027, 18:00 UTC")),
+        ("en", ("€1,234.50", "CHF\u00a01,234.50", "12,000", "2.5 kg in stock", "5.5 %", "14 Mar 2027, 18:00 UTC")),
         (
             "de",
-            ("1.234,50\u00a0€", "1.234,50\u00a0CHF", "12.000", "2,5 kg vorrätig", "5,5 %", "14. März 2027, 18:00 UTC"),
+            ("1.234,50\u00a0€", "1.234,50\u00a0CHF", "12.000", "2,5 kg vorrätig", "5,5 %", "14.03.2027, 18:00 UTC"),
         ),
         (
             "fr",
@@ -93,8 +89,8 @@ def test_language_is_negotiated_from_accept_language(accepted: str, language: st
 def test_numbers_money_and_dates_are_localized(language: str, expected: tuple[str, ...]) -> None:
     with i18n.use_locale(language):
         assert expected == (
-            filters.format_money(123_450, "EUR"),
-            filters.format_money(123_450, "CHF"),
+            format_money(123_450, "EUR"),
+            format_money(123_450, "CHF"),
             i18n.format_integer(12_000),
             filters.format_stock({"available": True, "quantity": "2.5"}, "KGM"),
             filters.format_percent(550),
@@ -102,11 +98,35 @@ def test_numbers_money_and_dates_are_localized(language: str, expected: tuple[st
         )
 
 
-def test_error_messages_are_translated_by_template() -> None:
-    assert i18n.translate_message("row 3: price: 'dear' is not a number") == "row 3: price: 'dear' is not a number"
+@pytest.mark.parametrize(
+    ("amount_minor", "currency", "expected"),
+    [
+        (-5, "EUR", "-€0.05"),
+        (1_000, "JPY", "JP¥1,000"),
+        (1_250, "KWD", "KWD\u00a01.250"),
+        (1_251, "IQD", "IQD\u00a01.251"),  # ISO 4217 has three decimals here; CLDR would round to none
+        (100, "ZZZ", "ZZZ\u00a01.00"),
+        (10**32 + 1, "USD", "US$1" + ",000" * 10 + ".01"),
+    ],
+)
+def test_money_is_never_rounded_for_display(amount_minor: int, currency: str, expected: str) -> None:
+    assert format_money(amount_minor, currency) == expected
+
+
+def test_decimal_places_are_kept_or_trimmed_as_requested() -> None:
+    assert [i18n.format_decimal(number) for number in ("1", "1.0", "-1234.500")] == ["1", "1.0", "-1,234.500"]
+    assert [i18n.format_scaled(value, 3) for value in (0, 2_500, 10_000, -1)] == ["0", "2.5", "10", "-0.001"]
+
+
+def test_error_is_translated_from_its_message_id_and_values() -> None:
+    with pytest.raises(ParseError) as raised:
+        parse_price("{dear}", "EUR")
+    error = InvalidInputError("{reason:sentence}", reason=raised.value)
+    stored = msgspec.json.decode(msgspec.json.encode(error.message), type=Message)
     with i18n.use_locale("de"):
-        assert i18n.translate_message("row 3: price: 'dear' is not a number") == "Zeile 3: price: „dear“ ist keine Zahl"
+        assert stored.translate() == "„{dear}“ ist kein Preis."
+        assert str(error) == "'{dear}' is not a price."
+        assert Message("{count:,}", count=12_000).translate() == "12.000"
         assert i18n.translate_message("Page not found.") == "Seite nicht gefunden."
-        assert i18n.translate_message("Something else: new") == "Something else: new"
         assert i18n.ngettext("{number} day", "{number} days", 1) == "1 Tag"
     assert i18n.get_locale() == "en"

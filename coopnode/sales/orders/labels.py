@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from coopnode.common import i18n
-from coopnode.common.money import format_minor
+from coopnode.common.money import format_money
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders.events import OrderEventKind, ShipmentStatus
 from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
@@ -92,7 +92,7 @@ def describe_event(order: OrderState, event: OrderEvent) -> str:
             lowest_minor = min(
                 (compute_quote_total(body, number).total_minor for number in range(len(body["delivery"]))), default=0
             )
-            return _("Quoted from {amount}", amount=i18n.format_decimal(format_minor(lowest_minor, body["currency"])))
+            return _("Quoted from {amount}", amount=format_money(lowest_minor, body["currency"]))
         case OrderEventKind.PLACE_ORDER:
             return _("Order placed for {amount}", amount=_format_amount(order, body["total_minor"]))
         case OrderEventKind.ACCEPT:
@@ -285,4 +285,4 @@ def _format_partial_suffix(order: OrderState, body: Mapping[str, Any]) -> str:
 
 
 def _format_amount(order: OrderState, amount_minor: int) -> str:
-    return i18n.format_decimal(format_minor(amount_minor, order.currency)) if order.currency else str(amount_minor)
+    return format_money(amount_minor, order.currency) if order.currency else str(amount_minor)

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from datetime import UTC, datetime
+from datetime import datetime
+from decimal import Decimal
 from typing import Any
 from urllib.parse import quote, urlsplit
 
@@ -17,7 +18,7 @@ from markupsafe import Markup, escape
 from coopnode.catalog import unit_prices
 from coopnode.catalog.models import SearchLocation
 from coopnode.common import i18n, images, units
-from coopnode.common.money import format_amount, format_minor
+from coopnode.common.money import format_amount, format_money
 from coopnode.common.schemas import Json
 from coopnode.common.units import BaseUnit
 from coopnode.governance import labels as governance_labels
@@ -36,8 +37,6 @@ count = i18n.format_integer
 # (U+200E, U+200F, U+061C) and the joiners used in emoji and Persian are kept.
 _UNSAFE_CHARS = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff\ufff9-\ufffb\ud800-\udfff]")
 _LINE_ENDS = re.compile("\r\n?|[\u0085\u2028\u2029]")
-_CURRENCY_SYMBOLS = {"EUR": "€", "GBP": "£"}
-"""Only currencies with an unambiguous symbol."""
 _HUNDRED = 100
 MINUTE, HOUR, DAY = 60, 3_600, 86_400
 
@@ -95,20 +94,10 @@ def format_age(age_s: int) -> str:
     return _("{number} days ago", number=count(age_s // DAY))
 
 
-def format_money(price_minor: int, currency: str) -> str:
-    """Format an amount for the current locale: "€1,234.50", "1.234,50 €", "12.00 CHF"."""
-    return localize_price(format_minor(price_minor, currency))
-
-
 def localize_price(text: str) -> str:
     """Localize a price given as text, such as "1234.50 EUR"."""
-    if text.startswith("-"):
-        return f"\N{MINUS SIGN}{localize_price(text[1:])}"
     number, _unused, currency = text.partition(" ")
-    formatted, symbol = i18n.format_decimal(number), _CURRENCY_SYMBOLS.get(currency)
-    if symbol and i18n.get_locale() == i18n.ENGLISH:
-        return f"{symbol}{formatted}"
-    return f"{formatted}\u00a0{symbol or currency}"
+    return i18n.format_currency(Decimal(number), currency)
 
 
 def format_optimality_gap(trip: ShoppingTrip) -> str:
@@ -167,22 +156,19 @@ def format_stock(stock: Json, unit: str = "") -> str:
 
 def format_quantity(milli: int, unit: str = "") -> str:
     """Format thousandths of a unit: "2.5 kg", "6"."""
-    integer, fraction = divmod(milli, 1000)
-    number = f"{integer}.{fraction:03d}".rstrip("0").rstrip(".")
-    return f"{i18n.format_decimal(number)} {units.get_unit_symbol(unit)}".rstrip()
+    return f"{i18n.format_scaled(milli, 3)} {units.get_unit_symbol(unit)}".rstrip()
 
 
 def format_hours(minutes: int) -> str:
     """Format minutes as hours: "1.5", "40"."""
-    return i18n.format_decimal(f"{minutes / 60:.1f}".removesuffix(".0"))
+    return i18n.format_scaled(round(minutes / 6), 1)
 
 
 def format_distance(meters: int) -> str:
     """Format a distance: "800 m", "3.4 km", "120 km"."""
     if meters < 1_000:
         return f"{meters}\u00a0m"
-    km, tenths = divmod(meters // 100, 10)
-    return f"{i18n.format_decimal(f'{km}.{tenths}') if tenths and km < 10 else count(km)}\u00a0km"
+    return f"{i18n.format_scaled(meters // 100, 1) if meters < 10_000 else count(meters // 1_000)}\u00a0km"
 
 
 def get_map_url(place: Json) -> str:
@@ -203,14 +189,13 @@ def format_datetime(time_ms: int) -> Markup:
 
 def format_date(time_ms: int) -> Markup:
     """Render the date of a timestamp as a `<time>` element."""
-    return _render_time(time_ms, i18n.format_datetime(time_ms).partition(",")[0], " data-day")
+    return _render_time(time_ms, i18n.format_date(time_ms), " data-day")
 
 
 def _render_time(time_ms: int, label: str, attributes: str) -> Markup:
     """Render a UTC time that a script can convert to the viewer's time zone."""
-    try:
-        timestamp = datetime.fromtimestamp(time_ms / 1000, UTC)
-    except (OverflowError, ValueError, OSError):
+    timestamp = i18n.to_datetime(time_ms)
+    if timestamp is None:
         return Markup("{}").format(_("in the distant future"))
     return Markup('<time datetime="{}"{}>{}</time>').format(f"{timestamp:%Y-%m-%dT%H:%MZ}", Markup(attributes), label)  # noqa: S704
 
@@ -234,13 +219,7 @@ class _HtmlMessageFormatter(i18n.MessageFormatter):
 
 def mark_up_times(text: str) -> Markup:
     """Wrap the timestamps in a sentence in `<time>` elements."""
-    parts = (
-        Markup("{}").format(sanitize_text(segment))
-        if timestamp is None
-        else _render_time(int(timestamp.timestamp() * 1_000), segment, "")
-        for segment, timestamp in i18n.split_datetimes(text)
-    )
-    return Markup("").join(parts)
+    return Markup("{}").format(sanitize_text(text))
 
 
 def get_avatar_class(member: str) -> str:
@@ -364,11 +343,6 @@ def format_clock_time(moment: datetime) -> str:
     return f"{moment:%H:%M}"
 
 
-def format_local_datetime(moment: datetime) -> str:
-    """Format a local date and time: "14 Mar 2027, 08:05"."""
-    return f"{i18n.format_date(moment)}, {moment:%H:%M}"
-
-
 def get_geo_uri(place: SearchLocation) -> str:
     """Return a geo URI (RFC 5870), which opens a phone's map app."""
     return f"geo:{','.join(trip_export.format_coordinates(place))}"
@@ -393,7 +367,7 @@ FILTERS: dict[str, Callable[..., Any]] = {
     "integer": count,
     "item_quantity": shopping_labels.format_item_quantity,
     "listing_path": get_listing_path,
-    "local_datetime": format_local_datetime,
+    "local_datetime": i18n.format_local_datetime,
     "map_url": get_map_url,
     "member_status": format_member_status,
     "next_action": order_labels.get_next_action_label,

@@ -29,7 +29,7 @@ MAX_CHARTED_ROWS = 4
 
 def format_date(time_ms: int) -> str:
     """Format a user-entered date: "14 Mar 2027"."""
-    return i18n.format_datetime(time_ms).partition(",")[0]
+    return i18n.format_date(time_ms)
 
 
 def format_date_input(time_ms: int | None) -> str:
@@ -99,7 +99,7 @@ def format_order_status(value: str) -> str:
 
 def format_hours(minutes: int) -> str:
     """Format minutes as hours: "1.5"."""
-    return i18n.format_decimal(f"{minutes / 60:.2f}".rstrip("0").rstrip("."))
+    return i18n.format_scaled(round(minutes * 100 / 60), 2)
 
 
 def format_figure(value: str) -> str:

@@ -14,12 +14,7 @@ count = i18n.format_integer
 
 def format_ranked_votes(votes_e5: int) -> str:
     """Format a vote count given in units of 1/100,000 of a vote: "4", "3.33"."""
-    integer, fraction = divmod(votes_e5, 100_000)
-    return (
-        i18n.format_decimal(f"{integer}.{fraction // 1000:02d}".rstrip("0").rstrip("."))
-        if fraction >= 1000
-        else count(integer)
-    )
+    return i18n.format_scaled(votes_e5 // 1_000, 2)
 
 
 def build_rounds_table(tally: Json, options: list[str]) -> Json:

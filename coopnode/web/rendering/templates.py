@@ -20,6 +20,7 @@ from markupsafe import Markup
 import coopnode
 from coopnode.catalog.queries import CatalogCache, CatalogReader
 from coopnode.common import i18n
+from coopnode.common.money import format_money
 from coopnode.common.schemas import Json
 from coopnode.governance.alerts import get_alerts
 from coopnode.node.runtime import NodeRuntime
@@ -97,7 +98,7 @@ def _create_jinja_environment() -> jinja2.Environment:
         ngettext=filters.translate_html_plural,
         say=i18n._,
         link=filters.render_link,
-        money=filters.format_money,
+        money=format_money,
     )
     return jinja_env
 

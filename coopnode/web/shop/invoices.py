@@ -91,4 +91,4 @@ def get_net_unit_price(row: DocumentLine) -> int:
 
 def _format_date(time_ms: int) -> str:
     """Format a date as it appears in the UBL file, without time zone conversion."""
-    return i18n.format_datetime(time_ms).partition(",")[0] if time_ms else ""
+    return i18n.format_date(time_ms) if time_ms else ""

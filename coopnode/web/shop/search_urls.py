@@ -15,6 +15,7 @@ from coopnode.catalog.models import SearchFacet, SearchLocation, SearchQuery, Se
 from coopnode.catalog.search.documents import CATEGORY_SEPARATOR
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.i18n import _
+from coopnode.common.money import format_money
 from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.web.rendering import filters
 
@@ -225,7 +226,7 @@ def _parse_price_range(text: str) -> tuple[int | None, int | None]:
 
 def _format_price_range(low: int | None, high: int | None, currency: str) -> str:
     if high is None:
-        return _("{price} and up", price=filters.format_money(low or 0, currency))
+        return _("{price} and up", price=format_money(low or 0, currency))
     if not low:
-        return _("up to {price}", price=filters.format_money(high + 1, currency))
-    return _("{low} to {high}", low=filters.format_money(low, currency), high=filters.format_money(high + 1, currency))
+        return _("up to {price}", price=format_money(high + 1, currency))
+    return _("{low} to {high}", low=format_money(low, currency), high=format_money(high + 1, currency))

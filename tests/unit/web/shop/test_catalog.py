@@ -353,8 +353,6 @@ def test_quantity_money_and_date_formatting() -> None:
         "0 %",
     )
     assert filters.localize_price("1000000.50 EUR") == "€1,000,000.50"
-    assert filters.format_money(1_000, "JPY") == "1,000\u00a0JPY"
-    assert filters.format_money(-1, "EUR") == "\N{MINUS SIGN}€0.01"
     assert (filters.format_distance(800), filters.format_distance(3_400), filters.format_distance(120_000)) == (
         "800\u00a0m",
         "3.4\u00a0km",
