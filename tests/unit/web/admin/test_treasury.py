@@ -103,7 +103,7 @@ async def test_treasurer_views_and_settles_a_statement(
         treasury_statements, "load_statements", lambda *_: StatementRun(statements, (line,), (rest,), {"EUR": 200})
     )
     page = parse_page(await member.get("/admin/treasury/statement?period=2026-12"))
-    for text in ("Statement for 2026-12", "The co-op owes you: €93.00", "€95.00", "−€95.00", "€7.00 in billable sales"):
+    for text in ("Statement for 2026-12", "The co-op owes you: €93.00", "€95.00", "-€95.00", "€7.00 in billable sales"):
         assert text in page.text
     assert (
         "You owe the co-op: €95.00"
