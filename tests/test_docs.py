@@ -1,4 +1,4 @@
-"""Check the documentation against the code. `make docs` checks the links."""
+"""Check the documentation against the code. `make docs` checks the links within the site."""
 
 from __future__ import annotations
 
@@ -76,3 +76,16 @@ def test_every_dependency_has_its_reason_and_license() -> None:
     decisions = (ROOT / "docs" / "development" / "decisions.md").read_text("utf-8")
     documented = re.findall(r"^\| ([a-z0-9-]+) (?:\| [^|\n]+ ){3}\|$", decisions, re.M)
     assert set(re.findall(r"^[a-z0-9-]+", requirements, re.M)) - set(documented) == set()
+
+
+def test_links_outside_the_site_point_to_existing_files() -> None:
+    pages = [*ROOT.glob("*.md"), *ROOT.glob("protocol/**/*.md"), *ROOT.glob("examples/**/*.md")]
+    links = [
+        (page, target)
+        for page in pages
+        for target in re.findall(r"\]\((?![a-z]+:)([^)#\s]+)[^)]*\)", page.read_text("utf-8"))
+    ]
+    assert len(links) > 50
+    assert [
+        f"{page.relative_to(ROOT)}: {target}" for page, target in links if not (page.parent / target).exists()
+    ] == []
