@@ -198,11 +198,11 @@ CREATE TABLE feeds (
     settings TEXT NOT NULL,
     secret BLOB,
     paused INTEGER NOT NULL,
-    next_ms INTEGER NOT NULL,
+    next_run_ms INTEGER NOT NULL,
     failures INTEGER NOT NULL,
-    mark TEXT NOT NULL,
+    source_version TEXT NOT NULL,
     last_error TEXT NOT NULL,
-    question TEXT
+    pending_confirmation TEXT
 ) STRICT;
 
 -- The feed that owns each record, and the record's ID in the source system.
@@ -210,7 +210,7 @@ CREATE TABLE feed_records (
     collection TEXT NOT NULL,
     key BLOB NOT NULL,
     feed TEXT NOT NULL,
-    remote TEXT NOT NULL DEFAULT '',
+    remote_id TEXT NOT NULL DEFAULT '',
     PRIMARY KEY (collection, key)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX feed_records_by_feed ON feed_records (feed, collection);
@@ -240,24 +240,24 @@ CREATE TABLE shopping_choices (
 -- Reorder points per SKU.
 CREATE TABLE reorder_rules (
     sku TEXT PRIMARY KEY,
-    point_milli INTEGER NOT NULL,
+    reorder_point_milli INTEGER NOT NULL,
     line TEXT NOT NULL
 ) STRICT;
 
 -- Sales to report to source systems.
 CREATE TABLE feed_sales (
-    name TEXT PRIMARY KEY,
+    reference TEXT PRIMARY KEY,
     feed TEXT NOT NULL,
-    remote TEXT NOT NULL,
+    remote_id TEXT NOT NULL,
     sku TEXT NOT NULL,
     location TEXT NOT NULL,
-    change INTEGER NOT NULL,
-    updated_at_ms INTEGER NOT NULL,
-    next_ms INTEGER NOT NULL,
+    quantity_change INTEGER NOT NULL,
+    sold_at_ms INTEGER NOT NULL,
+    next_attempt_ms INTEGER NOT NULL,
     attempts INTEGER NOT NULL,
     status TEXT NOT NULL,
     settled_ms INTEGER NOT NULL,
-    rest TEXT NOT NULL,
+    remaining_stock TEXT NOT NULL,
     last_error TEXT NOT NULL
 ) STRICT;
 CREATE INDEX feed_sales_by_feed ON feed_sales (feed, status);

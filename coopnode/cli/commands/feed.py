@@ -25,7 +25,7 @@ _OUTCOME_LABELS = {
 }
 
 
-_SALE_STATUS_LABELS = {"told": "delivered", "waits": "pending", "given-up": "not delivered"}
+_SALE_STATUS_LABELS = {"reported": "delivered", "pending": "pending", "abandoned": "not delivered"}
 
 
 @click.group()
@@ -268,9 +268,9 @@ def report_sale(
     if as_json:
         output.print_json(response)
         return
-    if response["stands"] == "given-up":
+    if response["stands"] == "abandoned":
         raise NodeError(response["error_message"])
-    if response["stands"] == "waits":
+    if response["stands"] == "pending":
         output.print_line(f"{name} has not been updated yet. The node keeps retrying; see `coopnode feed log {name}`.")
     elif response["left"] is None:
         output.print_line(f"{name} does not track stock for {sku}; nothing was changed.")

@@ -98,7 +98,7 @@ def remove_feed(tx: Transaction, context: NodeContext, *, name: str) -> tuple[Js
 
 
 def _serialize_sale(sale: FeedSaleRow) -> Json:
-    """Return a sale's write-back status: `waits`, `told` or `given-up`."""
+    """Return a sale's write-back status: `pending`, `reported` or `abandoned`."""
     return {
         "sku": sale.sku,
         "location": sale.location,

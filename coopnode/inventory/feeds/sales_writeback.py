@@ -100,7 +100,7 @@ class SalesWriteback:
             except NodeError as error:
                 result = _schedule_retry(sale, now_ms, str(error))
             except Exception:  # one failure must not block the following sales
-                log.exception("Write-back of sale %s failed", sale.name)
+                log.exception("Write-back of sale %s failed", sale.reference)
                 result = _schedule_retry(
                     sale,
                     now_ms,
@@ -131,7 +131,7 @@ class SalesWriteback:
             remarks.append(batch.remark)
 
         steps = with_retries(
-            connector.adjust_stock(remote_id, sale.location, sale.quantity_change, get_idempotency_key(sale.name)),
+            connector.adjust_stock(remote_id, sale.location, sale.quantity_change, get_idempotency_key(sale.reference)),
             now_ms,
         )
         remaining = await self._client.run_connector(steps, collect_remark, allow_private=config.near)

@@ -1,6 +1,6 @@
 """Outbox of sales to report to the external systems that listings were imported from.
 
-Each sale has a stable name that serves as an idempotency key, and is recorded in the transaction that makes the sale.
+Each sale has a stable reference that serves as an idempotency key, and is recorded in the transaction that makes the sale.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ RETENTION_MS = 400 * 24 * 60 * 60 * 1_000
 class FeedSaleStatus(StrEnum):
     """The reporting status of a sale."""
 
-    PENDING = "waits"
-    REPORTED = "told"
-    ABANDONED = "given-up"
+    PENDING = "pending"
+    REPORTED = "reported"
+    ABANDONED = "abandoned"
     """The sale cannot be reported; `last_error` gives the reason."""
 
 
@@ -26,7 +26,7 @@ class FeedSaleStatus(StrEnum):
 class FeedSaleRow:
     """A stock change of one listing. `quantity_change` is -2 for two units sold and 2 for two returned."""
 
-    name: str
+    reference: str
     feed: str
     remote_id: str
     """The listing's ID in the external system."""
@@ -51,31 +51,32 @@ class FeedSaleTable:
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._db = connection
 
-    def add(self, name: str, sku: str, location: str, quantity_change: int, now_ms: int) -> bool:
+    def add(self, reference: str, sku: str, location: str, quantity_change: int, now_ms: int) -> bool:
         """Record a sale idempotently. Return False if the listing has no feed, so that there is nothing to report."""
-        if self.get(name) is not None:
+        if self.get(reference) is not None:
             return True
         self._db.execute("DELETE FROM feed_sales WHERE settled_ms > 0 AND settled_ms < ?", (now_ms - RETENTION_MS,))
         return (
             self._db.execute(
                 "INSERT INTO feed_sales"
-                " SELECT ?, feed, remote, ?, ?, ?, ?, 0, 0, 'waits', 0, '', '' FROM feed_records"
+                " SELECT ?, feed, remote_id, ?, ?, ?, ?, 0, 0, 'pending', 0, '', '' FROM feed_records"
                 " WHERE collection = 'listing' AND key = ?",
-                (name, sku, location, quantity_change, now_ms, sku.encode()),
+                (reference, sku, location, quantity_change, now_ms, sku.encode()),
             ).rowcount
             > 0
         )
 
-    def get(self, name: str) -> FeedSaleRow | None:
-        """Return a sale by name, or None."""
-        row = self._db.execute("SELECT * FROM feed_sales WHERE name = ?", (name,)).fetchone()
+    def get(self, reference: str) -> FeedSaleRow | None:
+        """Return a sale by reference, or None."""
+        row = self._db.execute("SELECT * FROM feed_sales WHERE reference = ?", (reference,)).fetchone()
         return None if row is None else _parse_row(row)
 
     def update(self, sale: FeedSaleRow) -> None:
         """Update the reporting status of a sale."""
         self._db.execute(
-            "UPDATE feed_sales SET next_ms = ?, attempts = ?, status = ?, settled_ms = ?, rest = ?, last_error = ?"
-            " WHERE name = ?",
+            "UPDATE feed_sales SET next_attempt_ms = ?, attempts = ?, status = ?, settled_ms = ?, "
+            "remaining_stock = ?, last_error = ?"
+            " WHERE reference = ?",
             (
                 sale.next_attempt_ms,
                 sale.attempts,
@@ -83,20 +84,22 @@ class FeedSaleTable:
                 sale.settled_ms,
                 sale.remaining_stock,
                 sale.last_error,
-                sale.name,
+                sale.reference,
             ),
         )
 
     def get_next_attempts(self) -> dict[str, int]:
         """Return the time of the earliest next attempt for each feed with pending sales."""
-        return dict(self._db.execute("SELECT feed, min(next_ms) FROM feed_sales WHERE status = 'waits' GROUP BY feed"))
+        return dict(
+            self._db.execute("SELECT feed, min(next_attempt_ms) FROM feed_sales WHERE status = 'pending' GROUP BY feed")
+        )
 
     def list_failing_feeds(self, min_attempts: int) -> list[tuple[str, int, str]]:
         """Return (feed, pending sales, error) for the feeds on which a sale has failed at least
         *min_attempts* times.
         """
         return self._db.execute(
-            "SELECT feed, count(*), max(last_error) FROM feed_sales WHERE status = 'waits'"
+            "SELECT feed, count(*), max(last_error) FROM feed_sales WHERE status = 'pending'"
             " GROUP BY feed HAVING max(attempts) >= ? ORDER BY feed",
             (min_attempts,),
         ).fetchall()
@@ -104,8 +107,8 @@ class FeedSaleTable:
     def get_next_due(self, feed_name: str, now_ms: int) -> FeedSaleRow | None:
         """Return a feed's oldest sale that is due to be reported, or None."""
         row = self._db.execute(
-            "SELECT * FROM feed_sales WHERE status = 'waits' AND feed = ? AND next_ms <= ?"
-            " ORDER BY updated_at_ms, rowid LIMIT 1",
+            "SELECT * FROM feed_sales WHERE status = 'pending' AND feed = ? AND next_attempt_ms <= ?"
+            " ORDER BY sold_at_ms, rowid LIMIT 1",
             (feed_name, now_ms),
         ).fetchone()
         return None if row is None else _parse_row(row)
@@ -113,14 +116,15 @@ class FeedSaleTable:
     def postpone(self, feed_name: str, until_ms: int) -> None:
         """Postpone all pending sales of a feed whose system is unreachable."""
         self._db.execute(
-            "UPDATE feed_sales SET next_ms = ? WHERE status = 'waits' AND feed = ? AND next_ms < ?",
+            "UPDATE feed_sales SET next_attempt_ms = ? WHERE status = 'pending' AND feed = ? AND next_attempt_ms < ?",
             (until_ms, feed_name, until_ms),
         )
 
     def list_unreported(self, feed_name: str, since_ms: int) -> list[FeedSaleRow]:
         """Return the sales that the external system may not have known about when its stock was read at *since_ms*."""
         rows = self._db.execute(
-            "SELECT * FROM feed_sales WHERE feed = ? AND (status = 'waits' OR (status = 'told' AND settled_ms > ?))",
+            "SELECT * FROM feed_sales WHERE feed = ? AND (status = 'pending' OR (status = 'reported' AND "
+            "settled_ms > ?))",
             (feed_name, since_ms),
         )
         return [_parse_row(row) for row in rows]
@@ -128,7 +132,7 @@ class FeedSaleTable:
     def list_recent(self, feed_name: str, limit: int) -> list[FeedSaleRow]:
         """Return a feed's latest sales, newest first."""
         rows = self._db.execute(
-            "SELECT * FROM feed_sales WHERE feed = ? ORDER BY updated_at_ms DESC, rowid DESC LIMIT ?",
+            "SELECT * FROM feed_sales WHERE feed = ? ORDER BY sold_at_ms DESC, rowid DESC LIMIT ?",
             (feed_name, limit),
         )
         return [_parse_row(row) for row in rows]
@@ -136,7 +140,7 @@ class FeedSaleTable:
 
 def _parse_row(row: tuple[str, str, str, str, str, int, int, int, int, str, int, str, str]) -> FeedSaleRow:
     (
-        name,
+        reference,
         feed_name,
         remote_id,
         sku,
@@ -152,7 +156,7 @@ def _parse_row(row: tuple[str, str, str, str, str, int, int, int, int, str, int,
     ) = row
     return FeedSaleRow(
         *(
-            name,
+            reference,
             feed_name,
             remote_id,
             sku,

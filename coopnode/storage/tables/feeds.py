@@ -133,7 +133,7 @@ class FeedTable:
         """Store the source system's IDs of listings, given as {SKU: remote ID}."""
         rows = ((remote_id, sku.encode(), name) for sku, remote_id in remote_ids.items())
         self._db.executemany(
-            "UPDATE feed_records SET remote = ? WHERE collection = 'listing' AND key = ? AND feed = ?", rows
+            "UPDATE feed_records SET remote_id = ? WHERE collection = 'listing' AND key = ? AND feed = ?", rows
         )
 
     def get_keys_for_products(self, name: str, product_ids: Container[str]) -> set[bytes]:
@@ -142,14 +142,14 @@ class FeedTable:
         A variant's remote ID starts with its product's ID, as in "12/34".
         """
         rows = self._db.execute(
-            "SELECT key, remote FROM feed_records WHERE feed = ? AND collection = 'listing'", (name,)
+            "SELECT key, remote_id FROM feed_records WHERE feed = ? AND collection = 'listing'", (name,)
         )
         return {key for key, remote_id in rows if remote_id.partition("/")[0] in product_ids}
 
     def get_origin(self, sku: str) -> tuple[str, str] | None:
         """Return (feed name, remote ID) for a listing, or None if it was added manually."""
         row = self._db.execute(
-            "SELECT feed, remote FROM feed_records WHERE collection = 'listing' AND key = ?", (sku.encode(),)
+            "SELECT feed, remote_id FROM feed_records WHERE collection = 'listing' AND key = ?", (sku.encode(),)
         ).fetchone()
         return None if row is None else (row[0], row[1])
 

@@ -24,7 +24,7 @@ from tests.support import postgres
 
 STEPS = 2_000
 AMOUNTS = (0, 1, 2, 3, 7, 202612, 1_800_000_000_000)
-NAMES = ("", "a", "B", "open", "Mühle", "listing", "buyer", "seller", "guest", "waits", "100 %")
+NAMES = ("", "a", "B", "open", "Mühle", "listing", "buyer", "seller", "guest", "pending", "100 %")
 EXCLUDED = {"connection", "catalogs"}
 UNORDERED_METHODS = {
     "feed_sales.list_unreported",

@@ -67,7 +67,7 @@ async def test_sale_is_written_back_to_stock(member: FeedHarness) -> None:
         member.add_feed(url, name="erp", kind="odoo", secret=KEY)
         await member.run_feed("erp")
         shop.responses_to_drop = 1
-        assert await member.sell("O1", 2) == "waits"
+        assert await member.sell("O1", 2) == "pending"
         assert await member.sell("O2", 2) == ""
         await member.tick(60)
         assert member.last_sale("O1").remaining_stock == "3"

@@ -107,10 +107,10 @@ async def test_sale_is_deducted_from_correct_location(member: FeedHarness) -> No
         assert await member.sell("S4", 2, "North") == "7"
         assert await member.sell("S4", 1) == "3"
         assert await member.sell("S5", 1) == ""
-        assert await member.sell("S4", 1, "south") == "waits"
+        assert await member.sell("S4", 1, "south") == "pending"
         assert "does not stock this product at location 'south'" in member.last_sale("S4").last_error
         shop.can_write = False
-        assert await member.sell("S4", 1) == "waits"
+        assert await member.sell("S4", 1) == "pending"
         assert "write_inventory" in member.last_sale("S4").last_error
     assert list(shop.idempotency_keys.values()) == [-2, -1]
 

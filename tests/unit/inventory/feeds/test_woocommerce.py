@@ -141,7 +141,7 @@ async def test_sale_is_deducted_from_shop_stock(member: FeedHarness, shop: FakeW
         assert (await member.run_feed("shop")).outcome is FeedRunStatus.UNCHANGED
     member.add_feed(member.write_csv("x,X,1.00,1"))
     await member.run_feed()
-    assert await member.sell("x", 1) == "given-up"
+    assert await member.sell("x", 1) == "abandoned"
     assert "Sales cannot be written back to a file" in member.last_sale("x").last_error
 
 
@@ -150,8 +150,8 @@ async def test_sale_write_back_is_idempotent(member: FeedHarness, shop: FakeWooC
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         await member.run_feed("shop")
         shop.responses_to_drop = 1  # The update is applied, but its response is lost.
-        assert await member.sell("HOOD-B", 1, sale="order 1") == "waits"
-        assert await member.sell("HOOD-B", 1, sale="order 1") == "waits"
+        assert await member.sell("HOOD-B", 1, sale="order 1") == "pending"
+        assert await member.sell("HOOD-B", 1, sale="order 1") == "pending"
         await member.tick(60)
         assert member.last_sale("HOOD-B").remaining_stock == "2"
         assert await member.sell("HOOD-B", 1, sale="order 1") == "2"
@@ -197,8 +197,8 @@ async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: Fake
         member.add_feed(url, name="shop", kind="woocommerce", secret=KEYS)
         await member.run_feed("shop")
         is_open = False
-        assert await member.sell("HOOD-B", 1) == "waits"
-        assert await member.sell("W4", 1) == "waits"
+        assert await member.sell("HOOD-B", 1) == "pending"
+        assert await member.sell("W4", 1) == "pending"
         is_open = True
         assert (await member.run_feed("shop")).outcome is FeedRunStatus.PUBLISHED
         assert member.stock()["HOOD-B"] == "2"  # The shop still reports three; the pending sale is subtracted.
