@@ -227,7 +227,7 @@ CREATE INDEX feed_runs_by_feed ON feed_runs (feed, id);
 -- Shopping lists.
 CREATE TABLE shopping_lists (
     name TEXT PRIMARY KEY,
-    link TEXT NOT NULL,
+    encoded TEXT NOT NULL,
     changed_ms INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 
@@ -412,18 +412,18 @@ CREATE TABLE treasury_sales (
     thread BLOB NOT NULL,
     month INTEGER NOT NULL,
     currency TEXT NOT NULL,
-    other BLOB NOT NULL,
+    counterparty BLOB NOT NULL,
     is_sold INTEGER NOT NULL,
     net_minor INTEGER NOT NULL,
     fee_minor INTEGER NOT NULL,
     at_ms INTEGER NOT NULL,
     published INTEGER NOT NULL,
-    billed_minor INTEGER NOT NULL DEFAULT 0,
+    statement_minor INTEGER NOT NULL DEFAULT 0,
     share_fee_minor INTEGER NOT NULL DEFAULT 0,
     group_buy_fee_minor INTEGER NOT NULL DEFAULT 0
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX treasury_sales_by_thread ON treasury_sales (thread);
-CREATE INDEX treasury_sales_by_account ON treasury_sales (month, currency, other);
+CREATE INDEX treasury_sales_by_account ON treasury_sales (month, currency, counterparty);
 CREATE INDEX treasury_sales_by_unpublished ON treasury_sales (month) WHERE published = 0;
 
 -- Storefront commissions per order.
@@ -541,7 +541,7 @@ CREATE TABLE treasury_accounts (
     member_id BLOB NOT NULL,
     month INTEGER NOT NULL,
     currency TEXT NOT NULL,
-    other BLOB NOT NULL,
+    counterparty BLOB NOT NULL,
     sold_minor INTEGER NOT NULL,
     sold_fee_minor INTEGER NOT NULL,
     sold_count INTEGER NOT NULL,
@@ -550,14 +550,14 @@ CREATE TABLE treasury_accounts (
     bought_fee_minor INTEGER NOT NULL,
     bought_count INTEGER NOT NULL,
     bought_root BLOB NOT NULL,
-    sold_on_minor INTEGER NOT NULL,
-    sold_off_minor INTEGER NOT NULL,
-    bought_on_minor INTEGER NOT NULL,
-    bought_off_minor INTEGER NOT NULL,
+    billed_sales_minor INTEGER NOT NULL,
+    sales_credits_minor INTEGER NOT NULL,
+    billed_purchases_minor INTEGER NOT NULL,
+    purchase_credits_minor INTEGER NOT NULL,
     group_buy_sold_minor INTEGER NOT NULL DEFAULT 0,
     group_buy_bought_minor INTEGER NOT NULL DEFAULT 0,
     group_buy_goods_minor INTEGER NOT NULL DEFAULT 0,
-    PRIMARY KEY (month, member_id, currency, other)
+    PRIMARY KEY (month, member_id, currency, counterparty)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX treasury_accounts_by_member ON treasury_accounts (member_id);
 

@@ -26,8 +26,8 @@ CONTRA_ACCOUNTS = {
     JournalEntryKind.FEE: "Income:Fees",
     JournalEntryKind.CONTRIBUTION: "Income:Contributions",
     JournalEntryKind.REBATE: "Income:Rebates",
-    JournalEntryKind.SPENDING: "Expenses:Decided",
-    JournalEntryKind.PATRONAGE_REFUND: "Expenses:Refunds",
+    JournalEntryKind.EXPENSE: "Expenses:General",
+    JournalEntryKind.PATRONAGE_REFUND: "Expenses:PatronageRefunds",
     JournalEntryKind.PAYMENT: "Liabilities:Members",
     JournalEntryKind.PAYOUT: "Liabilities:Members",
 }
@@ -61,7 +61,7 @@ def export_journal(
 def _format_csv(ordered: Iterable[JournalEntry], get_payee: Callable[[JournalEntry], str]) -> str:
     output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
-    writer.writerow(("date", "what", "who", "amount", "currency", "text"))
+    writer.writerow(("date", "kind", "payee", "amount", "currency", "description"))
     for entry in ordered:
         amount, _, currency = _format_amount(entry).partition(" ")
         writer.writerow(
@@ -88,7 +88,7 @@ def _format_date(entry: JournalEntry) -> str:
 
 def _get_description(entry: JournalEntry) -> str:
     record = entry.record or {}
-    return str(record.get("text", "") or (entry.month and f"{entry.month // 100}-{entry.month % 100:02}") or "")
+    return str(record.get("description", "") or (entry.month and f"{entry.month // 100}-{entry.month % 100:02}") or "")
 
 
 def _sanitize(text: str) -> str:

@@ -44,7 +44,7 @@ def show_treasury(tx: Transaction, context: NodeContext, *, period: str = "") ->
 
 
 def record_journal_entry(
-    tx: Transaction, context: NodeContext, /, *, what: str, amount: str, **typed: str
+    tx: Transaction, context: NodeContext, /, *, kind: str, amount: str, **typed: str
 ) -> tuple[Json, PostCommit]:
     """Record a journal entry from user input. Treasurer only. Raises InvalidInputError.
 
@@ -53,7 +53,7 @@ def record_journal_entry(
     """
     _require_treasurer(tx, context)
     value = _parse_journal_input(
-        tx, context, what, amount, {name: text.strip() for name, text in typed.items() if text}
+        tx, context, kind, amount, {name: text.strip() for name, text in typed.items() if text}
     )
     key = f"{context.env.now_ms():013}-{context.env.random_bytes(4).hex()}"
     post_commit = own_records.publish_records(tx, context, [(JOURNAL_COLLECTION, key.encode(), value)])
@@ -96,7 +96,7 @@ def mark_statement_paid(
     statement = statements.load_statements(tx, context, months).statements.get((member_id, currency), MemberStatement())
     if not statement.get_settlement_entries():
         raise InvalidInputError("This statement has no outstanding balance.")
-    text = views.serialize_signed_money(statement.open_minor, currency)["text"]
+    text = views.serialize_signed_money(statement.outstanding_minor, currency)["text"]
     if seen and seen != text:
         raise InvalidInputError(
             "This statement has changed since you viewed it. Nothing was recorded; review it and try again."
@@ -108,7 +108,7 @@ def mark_statement_paid(
         (
             JOURNAL_COLLECTION,
             f"{key}/{kind}".encode(),
-            common_fields | {"what": kind.value, "amount_minor": amount_minor},
+            common_fields | {"kind": kind.value, "amount_minor": amount_minor},
         )
         for kind, amount_minor in statement.get_settlement_entries()
     ]
@@ -120,8 +120,8 @@ def report_node_cost(
     tx: Transaction, context: NodeContext, *, amount: str, currency: str = "", text: str = ""
 ) -> tuple[Json, PostCommit]:
     """Publish this node's total monthly running cost. "" or 0 removes it."""
-    cost = _parse_money(amount or "0", currency.strip() or context.config.currency, "month_minor")
-    value = cost | ({"text": text.strip()} if text.strip() else {}) if cost["month_minor"] else None
+    cost = _parse_money(amount or "0", currency.strip() or context.config.currency, "monthly_minor")
+    value = cost | ({"text": text.strip()} if text.strip() else {}) if cost["monthly_minor"] else None
     return publication_status.legacy_publication_status(tx, context), own_records.publish_records(
         tx, context, [(COST_COLLECTION, COST_KEY, value)]
     )
@@ -192,9 +192,9 @@ def _parse_journal_input(
 ) -> Json:
     """Build a journal record from user input. Raises InvalidInputError."""
     now_ms = context.env.now_ms()
-    value: Json = {"what": kind, "at_ms": now_ms}
+    value: Json = {"kind": kind, "at_ms": now_ms}
     value |= _parse_money(amount, fields.get("currency") or context.config.currency, "amount_minor")
-    value |= {name: fields[name] for name in ("name", "text", "link") if fields.get(name)}
+    value |= {name: fields[name] for name in ("name", "description", "url") if fields.get(name)}
     if fields.get("member"):
         value["member"] = parse_member_id(fields["member"])
     elif kind in (JournalEntryKind.FEE, JournalEntryKind.PATRONAGE_REFUND, *PASS_THROUGH_KINDS):
@@ -211,7 +211,7 @@ def _parse_journal_input(
         value["month"] = parse_period(fields["period"], now_ms).last
     if fields.get("vote"):
         value["poll"] = _find_spending_poll(tx, context, fields["vote"])
-    if not value.get("link", "https://").startswith(("https://", "http://")):
+    if not value.get("url", "https://").startswith(("https://", "http://")):
         raise InvalidInputError("The link must start with https://.")
     if not any(first_ms <= value["at_ms"] <= last_ms for first_ms, last_ms in _get_own_terms(tx, context)):
         raise InvalidInputError(

@@ -156,7 +156,7 @@ def _iter_node_costs(tx: Transaction, membership: CoopMembership) -> Iterator[tu
         try:
             if value is not None:
                 record = records.decode_record(COST_COLLECTION, COST_KEY, value)
-                yield member_id, (record["month_minor"], record["currency"])
+                yield member_id, (record["monthly_minor"], record["currency"])
         except ProtocolError:
             continue
 

@@ -29,7 +29,7 @@ class FeaturedSponsor:
     """A contributor who asked to be displayed."""
 
     name: str
-    link: str
+    url: str
     """Empty if there is none."""
 
 
@@ -45,14 +45,14 @@ def get_current_sponsor(tx: Transaction, context: NodeContext, catalog: CatalogR
         return None
     round_start_day = day - day % len(sponsors)
     block_id = catalog.get_or_compute(
-        f"page before day {round_start_day}", lambda: find_block_before(tx, membership, round_start_day * DAY_MS)
+        f"block before day {round_start_day}", lambda: find_block_before(tx, membership, round_start_day * DAY_MS)
     )
     selected = select_sponsor(sponsors, block_id, day)
     record = selected.entry.record or {}
-    member_id, link = selected.entry.member_id, record.get("link", "")
+    member_id, url = selected.entry.member_id, record.get("url", "")
     # The record may come from other software, so the URL is untrusted.
-    is_http_url = link.startswith(("https://", "http://"))
-    return FeaturedSponsor(record.get("name") or catalog.get_member_name(member_id or b""), link if is_http_url else "")
+    is_http_url = url.startswith(("https://", "http://"))
+    return FeaturedSponsor(record.get("name") or catalog.get_member_name(member_id or b""), url if is_http_url else "")
 
 
 def select_sponsor(sponsors: Sequence[PostedEntry], block_id: bytes, day: int) -> PostedEntry:

@@ -24,7 +24,7 @@ from coopnode.treasury import reports
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 from coopnode.treasury.views import serialize_signed_money
 
-STATEMENT_AMOUNTS = ("sold", "sold_off", "bought", "bought_off", "fee", "balance", "open")
+STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding")
 """The amounts shown on a statement."""
 
 

@@ -182,6 +182,6 @@ def _serialize_journal_entry(posted: PostedEntry, catalog: CatalogReader) -> Jso
         "month": entry.month
         if entry.kind in (JournalEntryKind.FEE, JournalEntryKind.PATRONAGE_REFUND, *PASS_THROUGH_KINDS)
         else 0,
-        "text": (entry.record or {}).get("text", ""),
+        "text": (entry.record or {}).get("description", ""),
         "proposal": None if entry.poll_id is None else entry.poll_id.hex(),
     }

@@ -121,7 +121,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         seller.rpc("order.do", order=order["thread"], step="parcel")
         seller.rpc("order.do", order=order["thread"], step="complete")
     year = datetime.now(UTC) + timedelta(days=365)
-    treasurer.rpc("treasury.book", what="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
+    treasurer.rpc("treasury.book", kind="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
     expected_sales = {"mill": 10_000, "dairy": 10_000}
     wait_until(
         lambda: all(get_sales_by_member(shop) == expected_sales for shop in shops),

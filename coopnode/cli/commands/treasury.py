@@ -69,24 +69,28 @@ def _print_currency(totals: dict[str, Any], members: int) -> None:
 
 
 @treasury.command("record")
-@click.argument("what", type=click.Choice(["fee", "contribution", "rebate", "spending", "refund", "payment", "payout"]))
+@click.argument(
+    "kind", type=click.Choice(["fee", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"])
+)
 @click.argument("amount")
 @click.option("--currency", help="Currency. Default: the configured currency.")
 @click.option("--member", help="Member ID of the payer or payee.")
 @click.option("--name", help="Name of the payer or payee, if not a member.")
 @click.option("--for", "period", help="Month of a fee or statement, or year of a patronage refund: 2026-12 or 2026.")
 @click.option("--vote", help="ID or ID prefix of the vote that approved the spending.")
-@click.option("--text", help="Description.")
+@click.option("--description", help="What the entry is for.")
 @click.option("--day", help="Date of the transaction, such as 2026-12-31. Default: today.")
 @click.option("--until", help="Last day on which the donor is credited publicly, if the policy allows it.")
-@click.option("--link", help="URL of the donor.")
+@click.option("--url", help="URL of the donor.")
 @json_option
-@with_examples("coopnode treasury record contribution 250 --name 'Mill Street Bakery' --text 'for the market hall'")
+@with_examples(
+    "coopnode treasury record contribution 250 --name 'Mill Street Bakery' --description 'for the market hall'"
+)
 @pass_state
-def record_entry(state: CliContext, /, what: str, amount: str, *, as_json: bool, **typed: str | None) -> None:
+def record_entry(state: CliContext, /, kind: str, amount: str, *, as_json: bool, **typed: str | None) -> None:
     """Record a journal entry (treasurer only)."""
     fields = {name: text for name, text in typed.items() if text}
-    response = state.call("treasury.book", what=what, amount=amount, **fields)
+    response = state.call("treasury.book", kind=kind, amount=amount, **fields)
     output.legacy_print_published(response, "Recorded. The entry is visible to all members.", as_json=as_json)
 
 
@@ -124,7 +128,7 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool,
         _print_statement(entry)
     for entry in response["currencies"]:
         output.print_line()
-        rows = [(row["member_name"], row["balance"]["text"], row["open"]["text"]) for row in entry["members"]]
+        rows = [(row["member_name"], row["balance"]["text"], row["outstanding"]["text"]) for row in entry["members"]]
         output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", entry["coop"]["text"], "")])
     for entry in response["rests"]:
         output.print_line(
@@ -138,7 +142,7 @@ def _print_statement(statement: dict[str, Any]) -> None:
     rows = [(row["member_name"], row["sold"]["text"], row["bought"]["text"]) for row in statement["partners"]]
     output.print_table(("with", ">sold", ">bought"), rows)
     output.print_line(f"Fee: {statement['fee']['text']}")
-    minor, text = statement["open"]["minor"], statement["open"]["text"].removeprefix("-")
+    minor, text = statement["outstanding"]["minor"], statement["outstanding"]["text"].removeprefix("-")
     if minor:
         output.print_line(f"The co-op owes you: {text}" if minor > 0 else f"You owe the co-op: {text}")
     else:

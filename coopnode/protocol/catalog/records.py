@@ -41,7 +41,7 @@ from coopnode.protocol.limits import (
 LISTING, STOCK, PROFILE, STOREFRONT, POLICY = "listing", "stock", "profile", "storefront", "policy"
 RFQ, SECTION, TESTIMONIAL = "wanted", "section", "reference"
 MEMBERS_ONLY_COLLECTIONS = frozenset(
-    {"account", "booking", "cost", "countersigned", "discount", "handbook", "kept", "pool"}
+    {"account", "journal", "cost", "countersigned", "discount", "handbook", "kept", "pool"}
 )
 """Collections that only members may see, stored in a separate stream."""
 PROFILE_KEY = b"self"
@@ -343,7 +343,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "within_m": validation.integer(1, 21_000_000),
         },
     ),
-    "cost": ({"currency": validate_currency, "month_minor": validation.integer(1, MAX_PRICE_MINOR)}, {"text": _TEXT}),
+    "cost": ({"currency": validate_currency, "monthly_minor": validation.integer(1, MAX_PRICE_MINOR)}, {"text": _TEXT}),
     "discount": (
         {"name": _NAME, "who": validation.one_of("members", "criterion", "named", "mutual")},
         {

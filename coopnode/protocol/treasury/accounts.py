@@ -28,13 +28,15 @@ _TOTAL = validation.tuple_of(
 TradeKey = tuple[int, str, bytes, bytes]
 """(month, currency, seller, buyer)"""
 ReportedMonths = set[tuple[bytes, int]]
-_BILLED = validation.tuple_of(("on_minor", validation.integer(0, 2**53)), ("off_minor", validation.integer(0, 2**53)))
+_BILLED = validation.tuple_of(
+    ("charged_minor", validation.integer(0, 2**53)), ("credited_minor", validation.integer(0, 2**53))
+)
 _GROUP_BUY_FEES = validation.tuple_of(("sold_minor", _AMOUNT), ("bought_minor", _AMOUNT), ("goods_minor", _AMOUNT))
 FIELDS: dict[str, validation.FieldValidator] = {"sold": _TOTAL, "bought": _TOTAL}
 OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
-    "sold_bill": _BILLED,
-    "bought_bill": _BILLED,
-    "pool": _GROUP_BUY_FEES,
+    "billed_sales": _BILLED,
+    "billed_purchases": _BILLED,
+    "group_buy_fees": _GROUP_BUY_FEES,
 }
 
 
@@ -119,9 +121,9 @@ class AccountEntry:
 
     sold: SalesTotal = field(default=SalesTotal())
     bought: SalesTotal = field(default=SalesTotal())
-    sold_bill: BilledAmounts = field(default=BilledAmounts())
-    bought_bill: BilledAmounts = field(default=BilledAmounts())
-    pool: GroupBuyFees = field(default=GroupBuyFees())
+    billed_sales: BilledAmounts = field(default=BilledAmounts())
+    billed_purchases: BilledAmounts = field(default=BilledAmounts())
+    group_buy_fees: GroupBuyFees = field(default=GroupBuyFees())
 
     def to_value(self) -> dict[str, Any]:
         """Encode the record value."""
@@ -153,9 +155,9 @@ def parse_account_entry(value: Mapping[str, Any]) -> AccountEntry:
     return AccountEntry(
         SalesTotal(*value["sold"]),
         SalesTotal(*value["bought"]),
-        BilledAmounts(*value.get("sold_bill", ())),
-        BilledAmounts(*value.get("bought_bill", ())),
-        GroupBuyFees(*value.get("pool", ())),
+        BilledAmounts(*value.get("billed_sales", ())),
+        BilledAmounts(*value.get("billed_purchases", ())),
+        GroupBuyFees(*value.get("group_buy_fees", ())),
     )
 
 
@@ -375,10 +377,10 @@ def detect_mismatches(entry: AccountEntry | None, counterparty_entry: AccountEnt
     """Return whether two members' records disagree, as (sales differ, purchases differ)."""
     mine, theirs = entry or AccountEntry(), counterparty_entry or AccountEntry()
     return (
-        _normalize_report(mine.sold, mine.pool.sold_minor)
-        != _normalize_report(theirs.bought, theirs.pool.bought_minor),
-        _normalize_report(mine.bought, mine.pool.bought_minor)
-        != _normalize_report(theirs.sold, theirs.pool.sold_minor),
+        _normalize_report(mine.sold, mine.group_buy_fees.sold_minor)
+        != _normalize_report(theirs.bought, theirs.group_buy_fees.bought_minor),
+        _normalize_report(mine.bought, mine.group_buy_fees.bought_minor)
+        != _normalize_report(theirs.sold, theirs.group_buy_fees.sold_minor),
     )
 
 
@@ -404,11 +406,11 @@ def _index_by_trade(
             if entry.sold.count:
                 seller_reports[account_key.month, account_key.currency, member_id, account_key.counterparty] = (
                     entry.sold,
-                    entry.pool,
+                    entry.group_buy_fees,
                 )
             if entry.bought.count and account_key.counterparty != member_id:
                 buyer_reports[account_key.month, account_key.currency, account_key.counterparty, member_id] = (
                     entry.bought,
-                    entry.pool,
+                    entry.group_buy_fees,
                 )
     return seller_reports, buyer_reports, reported_months

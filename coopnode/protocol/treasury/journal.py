@@ -18,7 +18,7 @@ from coopnode.protocol.crypto.identity import MEMBER_ID_BYTES
 from coopnode.protocol.limits import MAX_NAME_BYTES, MAX_PRICE_MINOR
 from coopnode.protocol.treasury.sales import to_month
 
-JOURNAL_COLLECTION = "booking"
+JOURNAL_COLLECTION = "journal"
 """The collection that holds journal entries."""
 TREASURER_OFFICE = "treasurer"
 """The office whose holders may write them."""
@@ -36,8 +36,8 @@ class JournalEntryKind(StrEnum):
     """A donation or sponsorship."""
     REBATE = "rebate"
     """A supplier's rebate on members' joint purchases."""
-    SPENDING = "spending"
-    PATRONAGE_REFUND = "refund"
+    EXPENSE = "expense"
+    PATRONAGE_REFUND = "patronage_refund"
     PAYMENT = "payment"
     """A member pays its statement, excluding the fee."""
     PAYOUT = "payout"
@@ -50,7 +50,7 @@ INCOME_KINDS = frozenset(
 PASS_THROUGH_KINDS = frozenset({JournalEntryKind.PAYMENT, JournalEntryKind.PAYOUT})
 """Money in transit between members, which never belongs to the co-op."""
 FIELDS: dict[str, validation.FieldValidator] = {
-    "what": validation.one_of(*JournalEntryKind),
+    "kind": validation.one_of(*JournalEntryKind),
     "at_ms": validation.integer(0, 2**53),
     "amount_minor": validation.integer(1, MAX_PRICE_MINOR),
     "currency": records.validate_currency,
@@ -60,8 +60,8 @@ OPTIONAL_FIELDS: dict[str, validation.FieldValidator] = {
     "name": validation.text(1, MAX_NAME_BYTES),  # payer or payee who is not a member
     "month": validation.integer(200001, 999912),  # the month that a fee, refund or settlement is for
     "poll": validation.binary(32),  # the poll that approved the spending
-    "text": validation.text(1, 500),
-    "link": validation.text(1, 500),  # a sponsor's URL
+    "description": validation.text(1, 500),
+    "url": validation.text(1, 500),  # a sponsor's website
     "until_ms": validation.integer(0, 2**53),  # how long the sponsor is displayed
 }
 
@@ -90,7 +90,7 @@ def parse_journal_entry(value: Mapping[str, Any]) -> JournalEntry:
     """Parse a journal record. Raises ProtocolError (wrong_shape, out_of_range)."""
     validation.check_fields(dict(value), FIELDS, OPTIONAL_FIELDS, allow_extra=True)
     return JournalEntry(
-        JournalEntryKind(value["what"]),
+        JournalEntryKind(value["kind"]),
         value["at_ms"],
         value["amount_minor"],
         value["currency"],
@@ -125,7 +125,7 @@ class JournalSummary:
         """Income less spending. Patronage refunds distribute the surplus and do not reduce it."""
         return sum(
             self.totals_by_kind.get(kind, 0) for kind in INCOME_KINDS - PASS_THROUGH_KINDS
-        ) - self.totals_by_kind.get(JournalEntryKind.SPENDING, 0)
+        ) - self.totals_by_kind.get(JournalEntryKind.EXPENSE, 0)
 
 
 def summarize_journal(
@@ -158,7 +158,7 @@ def summarize_journal(
         balance_minor += signed_minor
         pass_through_minor += signed_minor if entry.kind in PASS_THROUGH_KINDS else 0
         is_approved = True
-        if entry.kind is JournalEntryKind.SPENDING:
+        if entry.kind is JournalEntryKind.EXPENSE:
             allowed_minor, approved_currency = approved.get(entry.poll_id or b"", (0, ""))
             spent[entry.poll_id or b""] += entry.amount_minor
             is_approved = approved_currency == currency and spent[entry.poll_id or b""] <= allowed_minor

@@ -56,10 +56,10 @@ class MemberStatement:
     """A member's statement in one currency. A positive balance is owed to the member."""
 
     sold_minor: int = 0
-    sold_off_minor: int = 0
+    sales_credits_minor: int = 0
     """Credits against its sales."""
     bought_minor: int = 0
-    bought_off_minor: int = 0
+    purchase_credits_minor: int = 0
     fee_minor: int = 0
     fee_paid_minor: int = 0
     net_paid_minor: int = 0
@@ -70,20 +70,26 @@ class MemberStatement:
     @property
     def balance_minor(self) -> int:
         """The net balance."""
-        return self.sold_minor - self.sold_off_minor - self.bought_minor + self.bought_off_minor - self.fee_minor
+        return (
+            self.sold_minor
+            - self.sales_credits_minor
+            - self.bought_minor
+            + self.purchase_credits_minor
+            - self.fee_minor
+        )
 
     @property
-    def open_minor(self) -> int:
+    def outstanding_minor(self) -> int:
         """The balance left after the journal entries."""
         return self.balance_minor + self.fee_paid_minor + self.net_paid_minor
 
     def get_settlement_entries(self) -> list[tuple[JournalEntryKind, int]]:
         """Return the journal entries that settle the statement: the fee and the pass-through amount.
 
-        A single transfer of `open_minor` covers both.
+        A single transfer of `outstanding_minor` covers both.
         """
         fee_minor = max(0, self.fee_minor - self.fee_paid_minor)
-        pass_through_minor = self.open_minor + fee_minor
+        pass_through_minor = self.outstanding_minor + fee_minor
         entries = [
             (JournalEntryKind.FEE, fee_minor),
             (JournalEntryKind.PAYOUT, pass_through_minor),
@@ -129,9 +135,9 @@ def build_statements(
             statements[line.buyer, line.currency],
         )
         seller_statement.sold_minor += line.billed.charged_minor
-        seller_statement.sold_off_minor += line.billed.credited_minor
+        seller_statement.sales_credits_minor += line.billed.credited_minor
         buyer_statement.bought_minor += line.billed.charged_minor
-        buyer_statement.bought_off_minor += line.billed.credited_minor
+        buyer_statement.purchase_credits_minor += line.billed.credited_minor
     for key, totals in reconciliation.totals.items():
         if totals.fee_minor:
             statements[key].fee_minor = totals.fee_minor
@@ -168,8 +174,8 @@ def _match_reports(
     for member_id, entries in accounts.items():
         for key, entry in entries.items():
             if key.counterparty != member_id:
-                seller_reports[key.month, key.currency, member_id, key.counterparty] = entry.sold_bill
-                buyer_reports[key.month, key.currency, key.counterparty, member_id] = entry.bought_bill
+                seller_reports[key.month, key.currency, member_id, key.counterparty] = entry.billed_sales
+                buyer_reports[key.month, key.currency, key.counterparty, member_id] = entry.billed_purchases
     lines, discrepancies = [], []
     for trade in sorted(seller_reports.keys() | buyer_reports.keys()):
         seller_report, buyer_report = seller_reports.get(trade, NOT_BILLED), buyer_reports.get(trade, NOT_BILLED)

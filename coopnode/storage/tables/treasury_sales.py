@@ -49,8 +49,8 @@ class TreasurySaleTable:
         }
         for removed_id in stored_ids - rows.keys():
             self._db.execute(
-                "UPDATE treasury_sales SET published = 0 WHERE (month, currency, other) ="
-                " (SELECT month, currency, other FROM treasury_sales WHERE sale_id = ?)",
+                "UPDATE treasury_sales SET published = 0 WHERE (month, currency, counterparty) ="
+                " (SELECT month, currency, counterparty FROM treasury_sales WHERE sale_id = ?)",
                 (removed_id,),
             )
             self._db.execute("DELETE FROM treasury_sales WHERE sale_id = ?", (removed_id,))
@@ -79,16 +79,17 @@ class TreasurySaleTable:
     def list_unpublished_accounts(self) -> list[tuple[int, str, bytes]]:
         """Return (month, currency, counterparty) for the accounts with unpublished changes."""
         return self._db.execute(
-            "SELECT DISTINCT month, currency, other FROM treasury_sales WHERE published = 0 ORDER BY month, "
-            "currency, other"
+            "SELECT DISTINCT month, currency, counterparty FROM treasury_sales WHERE published = 0 ORDER BY month, "
+            "currency, counterparty"
         ).fetchall()
 
     def list_by_account(self, month: int, currency: str, counterparty: bytes) -> list[TreasurySaleRow]:
         """Return the sales of one account."""
         rows = self._db.execute(
-            "SELECT sale_id, thread, month, currency, other, is_sold, net_minor, fee_minor, at_ms, billed_minor,"
+            "SELECT sale_id, thread, month, currency, counterparty, is_sold, net_minor, fee_minor, at_ms, "
+            "statement_minor,"
             " share_fee_minor, group_buy_fee_minor FROM treasury_sales"
-            " WHERE month = ? AND currency = ? AND other = ? ORDER BY at_ms, sale_id",
+            " WHERE month = ? AND currency = ? AND counterparty = ? ORDER BY at_ms, sale_id",
             (month, currency, counterparty),
         )
         return [TreasurySaleRow(*row) for row in rows]
@@ -96,6 +97,6 @@ class TreasurySaleTable:
     def mark_published(self, month: int, currency: str, counterparty: bytes) -> None:
         """Record that an account's published record is up to date."""
         self._db.execute(
-            "UPDATE treasury_sales SET published = 1 WHERE month = ? AND currency = ? AND other = ?",
+            "UPDATE treasury_sales SET published = 1 WHERE month = ? AND currency = ? AND counterparty = ?",
             (month, currency, counterparty),
         )

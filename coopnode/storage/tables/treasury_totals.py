@@ -23,7 +23,7 @@ from coopnode.protocol.treasury.accounts import (
 
 _ENTRY_COLUMNS = (
     "sold_minor, sold_fee_minor, sold_count, sold_root, bought_minor, bought_fee_minor, bought_count, bought_root,"
-    " sold_on_minor, sold_off_minor, bought_on_minor, bought_off_minor,"
+    " billed_sales_minor, sales_credits_minor, billed_purchases_minor, purchase_credits_minor,"
     " group_buy_sold_minor, group_buy_bought_minor, group_buy_goods_minor"
 )
 _TOTAL_COLUMNS = tuple(field.name for field in fields(MemberTotals))
@@ -47,8 +47,9 @@ class TreasuryTotalsTable:
     def get_member_entries(self, member_id: bytes) -> dict[AccountKey, AccountEntry]:
         """Return all account records of one member."""
         rows = self._db.execute(
-            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE member_id = ?"
-            " ORDER BY month, currency, other",
+            f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE "
+            "member_id = ?"
+            " ORDER BY month, currency, counterparty",
             (member_id,),
         )
         return {account_key: entry for _, account_key, entry in map(_parse_row, rows)}
@@ -56,8 +57,8 @@ class TreasuryTotalsTable:
     def get_entry(self, member_id: bytes, account_key: AccountKey) -> AccountEntry | None:
         """Return one account record, or None."""
         row = self._db.execute(
-            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM treasury_accounts"
-            " WHERE member_id = ? AND month = ? AND currency = ? AND other = ?",
+            f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts"
+            " WHERE member_id = ? AND month = ? AND currency = ? AND counterparty = ?",
             (member_id, account_key.month, account_key.currency, account_key.counterparty),
         ).fetchone()
         return None if row is None else _parse_row(row)[2]
@@ -65,9 +66,9 @@ class TreasuryTotalsTable:
     def list_entries(self, first_month: int, last_month: int) -> list[tuple[bytes, AccountKey, AccountEntry]]:
         """Return all members' account records for an inclusive range of months."""
         rows = self._db.execute(
-            f"SELECT member_id, month, currency, other, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE month "
+            f"SELECT member_id, month, currency, counterparty, {_ENTRY_COLUMNS} FROM treasury_accounts WHERE month "
             "BETWEEN ? AND ?"
-            " ORDER BY month, member_id, currency, other",
+            " ORDER BY month, member_id, currency, counterparty",
             (first_month, last_month),
         )
         return list(map(_parse_row, rows))
@@ -91,12 +92,13 @@ class TreasuryTotalsTable:
             key = (member_id, account_key.month, account_key.currency, account_key.counterparty)
             if entry is None:
                 self._db.execute(
-                    "DELETE FROM treasury_accounts WHERE member_id = ? AND month = ? AND currency = ? AND other = ?",
+                    "DELETE FROM treasury_accounts WHERE member_id = ? AND month = ? AND currency = ? AND "
+                    "counterparty = ?",
                     key,
                 )
             else:
                 totals = (*_total_to_columns(entry.sold), *_total_to_columns(entry.bought))
-                parts = (entry.sold_bill, entry.bought_bill, entry.pool)
+                parts = (entry.billed_sales, entry.billed_purchases, entry.group_buy_fees)
                 self._db.execute(
                     "INSERT OR REPLACE INTO treasury_accounts VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, "
                     "?, ?, ?, ?, ?, ?)",

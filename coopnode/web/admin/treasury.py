@@ -17,7 +17,7 @@ from coopnode.treasury.journal_export import JournalFormat as Journal
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/treasury"
-TEXT_FIELDS = ("currency", "member", "name", "period", "vote", "text", "day", "until", "link")
+TEXT_FIELDS = ("currency", "member", "name", "period", "vote", "description", "day", "until", "url")
 _FILE_EXTENSIONS = {Journal.CSV: "csv", Journal.HLEDGER: "journal", Journal.BEANCOUNT: "beancount"}
 
 
@@ -49,7 +49,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 ],
                 "kinds": [kind.value for kind in JournalEntryKind],
                 "people": catalog.list_members() if report["is_treasurer"] else [],
-                "one": {name: fields.get(name, "") for name in ("what", "amount", *TEXT_FIELDS)},
+                "one": {name: fields.get(name, "") for name in ("kind", "amount", *TEXT_FIELDS)},
                 "error_message": error_message,
             }
 
@@ -60,7 +60,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         fields = {name: form.get(name, "") for name in TEXT_FIELDS}
         try:
             await admin.run_operation(
-                "treasury.book", what=form.get("what", ""), amount=form.get("amount", ""), **fields
+                "treasury.book", kind=form.get("kind", ""), amount=form.get("amount", ""), **fields
             )
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)

@@ -20,7 +20,7 @@ def format_entry_kind(kind: str) -> str:
         JournalEntryKind.FEE: _("Fee"),
         JournalEntryKind.CONTRIBUTION: _("Contribution"),
         JournalEntryKind.REBATE: _("Supplier rebate"),
-        JournalEntryKind.SPENDING: _("Expense"),
+        JournalEntryKind.EXPENSE: _("Expense"),
         JournalEntryKind.PATRONAGE_REFUND: _("Patronage refund"),
         JournalEntryKind.PAYMENT: _("Statement payment"),
         JournalEntryKind.PAYOUT: _("Statement payout"),

@@ -34,14 +34,14 @@ def op_accounts(inputs: VectorInput) -> VectorOutput:
     }
     reconciled = accounts.reconcile_accounts(by_member)
     return {
-        "sums": [
+        "totals": [
             [
                 *(member_id.hex(), currency, item.sold_minor, item.bought_minor, item.fee_minor),
                 *(item.guest_sales_minor, item.patronage_sales_minor, item.patronage_purchases_minor),
             ]
             for (member_id, currency), item in sorted(reconciled.totals.items())
         ],
-        "differences": [
+        "discrepancies": [
             [item.month, item.currency, item.seller.hex(), item.buyer.hex()] for item in reconciled.discrepancies
         ],
     }

@@ -40,50 +40,56 @@ def op_accounts(inputs: VectorInput) -> VectorOutput:
     reported = set()
     for member, rows in inputs["accounts"].items():
         for key, data in rows.items():
-            month, currency, other = key.split("/")
+            month, currency, counterparty = key.split("/")
             value = decode_canonical(unhex(data), MAX_RECORD_BYTES)
-            pool = value.get("pool", [0, 0, 0])
+            group_buy_fees = value.get("group_buy_fees", [0, 0, 0])
             reported.add((member, int(month)))
             if value["sold"][2]:
-                reports.setdefault((int(month), currency, member, other), {})["seller"] = (value["sold"], pool)
-            if value["bought"][2] and other != member:
-                reports.setdefault((int(month), currency, other, member), {})["buyer"] = (value["bought"], pool)
-    sums: dict[tuple[str, str], dict[str, int]] = {}
+                reports.setdefault((int(month), currency, member, counterparty), {})["seller"] = (
+                    value["sold"],
+                    group_buy_fees,
+                )
+            if value["bought"][2] and counterparty != member:
+                reports.setdefault((int(month), currency, counterparty, member), {})["buyer"] = (
+                    value["bought"],
+                    group_buy_fees,
+                )
+    member_totals: dict[tuple[str, str], dict[str, int]] = {}
     shares: dict[tuple[str, str], dict[int, list[tuple[int, int, int]]]] = {}
-    differences = []
+    discrepancies = []
 
     def add(member: str, currency: str, **amounts: int) -> None:
-        totals = sums.setdefault((member, currency), dict.fromkeys(TOTAL_NAMES, 0))
+        totals = member_totals.setdefault((member, currency), dict.fromkeys(TOTAL_NAMES, 0))
         for name, minor in amounts.items():
             totals[name] += minor
 
     for (month, currency, seller, buyer), sides in sorted(reports.items()):
         no_report = ([0, 0, 0, b""], [0, 0, 0])
-        (sold, sold_pool), (bought, bought_pool) = sides.get("seller", no_report), sides.get("buyer", no_report)
+        (sold, seller_fees), (bought, buyer_fees) = sides.get("seller", no_report), sides.get("buyer", no_report)
         if seller == buyer:
-            add(seller, currency, sold=sold[0], guests=sold[0], fee=sold[1], earns_sold=sold[0] if sold[1] else 0)
+            add(seller, currency, sold=sold[0], guests=sold[0], fee=sold[1], patronage_sales=sold[0] if sold[1] else 0)
             continue
         fee, amount = max((item[1], item[0]) for item in (sold, bought))
         both = min(sold[0], bought[0])
-        add(seller, currency, sold=amount, fee=fee, earns_sold=both)
-        add(buyer, currency, bought=amount, earns_bought=both)
+        add(seller, currency, sold=amount, fee=fee, patronage_sales=both)
+        add(buyer, currency, bought=amount, patronage_purchases=both)
         seller_shares, buyer_shares = (shares.setdefault((item, currency), {}) for item in (seller, buyer))
         owed = bought[1] if "seller" not in sides else sold[1] if sold[1] > 0 else max(sold[1], min(0, bought[1]))
-        seller_shares.setdefault(month, []).append((max(sold_pool[0], bought_pool[1]), 0, 0))
-        buyer_shares.setdefault(month, []).append((0, bought_pool[2], owed))
-        if (sold, sold_pool[0]) != (bought, bought_pool[1]) and {(seller, month), (buyer, month)} <= reported:
-            differences.append([month, currency, seller, buyer])
+        seller_shares.setdefault(month, []).append((max(seller_fees[0], buyer_fees[1]), 0, 0))
+        buyer_shares.setdefault(month, []).append((0, buyer_fees[2], owed))
+        if (sold, seller_fees[0]) != (bought, buyer_fees[1]) and {(seller, month), (buyer, month)} <= reported:
+            discrepancies.append([month, currency, seller, buyer])
     for (member, currency), months in shares.items():
         due = 0
         for last in sorted(months):
             rows = [row for month, month_rows in months.items() if month <= last for row in month_rows]
-            handed_out, goods, owed = (sum(column) for column in zip(*rows, strict=True))
-            before, due = due, max(0, handed_out - min(goods, max(0, owed)))
+            distributed, goods, owed = (sum(column) for column in zip(*rows, strict=True))
+            before, due = due, max(0, distributed - min(goods, max(0, owed)))
             add(member, currency, fee=due - before)
     return {
-        "sums": [[*key, *(item[name] for name in TOTAL_NAMES)] for key, item in sorted(sums.items())],
-        "differences": differences,
+        "totals": [[*key, *(item[name] for name in TOTAL_NAMES)] for key, item in sorted(member_totals.items())],
+        "discrepancies": discrepancies,
     }
 
 
-TOTAL_NAMES = ("sold", "bought", "fee", "guests", "earns_sold", "earns_bought")
+TOTAL_NAMES = ("sold", "bought", "fee", "guests", "patronage_sales", "patronage_purchases")

@@ -30,83 +30,95 @@ def build_treasury_vectors() -> list[Vector]:
         }
         vectors.append(make_vector(name, description, "accounts", accounts=encoded))
 
-    def make_key(other: bytes, month: int = DECEMBER, currency: str = "EUR") -> AccountKey:
-        return AccountKey(month, currency, other)
+    def make_key(counterparty: bytes, month: int = DECEMBER, currency: str = "EUR") -> AccountKey:
+        return AccountKey(month, currency, counterparty)
 
     sale, large_sale = make_total(1_000, 20), make_total(9_000, 180)
     add_accounts(
-        "a sale",
-        "both say the same",
+        "matching reports",
+        "seller and buyer report the same sale",
         {A: {make_key(B): AccountEntry(sale)}, B: {make_key(A): AccountEntry(bought=sale)}},
     )
     add_accounts(
-        "a sale left out",
-        "the fee is due, and nothing earns",
+        "omitted sale",
+        "the fee is due, and nothing counts as patronage",
         {A: {make_key(C): AccountEntry(sale)}, B: {make_key(A): AccountEntry(bought=large_sale)}},
     )
     add_accounts(
-        "a purchase made up",
-        "the less earns",
+        "inflated purchase",
+        "the lower amount counts as patronage",
         {A: {make_key(B): AccountEntry(sale)}, B: {make_key(A): AccountEntry(bought=large_sale)}},
     )
-    add_accounts("nothing written yet", "contradicts nobody", {A: {make_key(B): AccountEntry(sale)}, B: {}})
+    add_accounts("buyer has no records", "no discrepancy is reported", {A: {make_key(B): AccountEntry(sale)}, B: {}})
     add_accounts(
-        "to guests",
-        "what owes a fee earns",
+        "guest sales",
+        "only sales with a fee count as patronage",
         {A: {make_key(A): AccountEntry(sale)}, B: {make_key(B): AccountEntry(make_total(500, 0))}, C: {}},
     )
     refund = make_total(-400, -8)
     add_accounts(
-        "taken back",
-        "as one says: not yet",
+        "return reported by one side",
+        "it does not count yet",
         {A: {make_key(B): AccountEntry(refund)}, B: {make_key(C): AccountEntry(sale)}, C: {}},
     )
     add_accounts(
-        "taken back by both",
+        "return reported by both sides",
         "it counts",
         {A: {make_key(B): AccountEntry(refund)}, B: {make_key(A): AccountEntry(bought=refund)}},
     )
     francs = make_key(B, currency="CHF")
     add_accounts(
-        "two currencies", "apart", {A: {make_key(B): AccountEntry(sale), francs: AccountEntry(large_sale)}, B: {}}
+        "two currencies",
+        "totals are kept per currency",
+        {A: {make_key(B): AccountEntry(sale), francs: AccountEntry(large_sale)}, B: {}},
     )
 
     def make_group_buy(
-        goods: SalesTotal, claimed_minor: int, shares_minor: int, bought: int, handed_out: int
+        goods: SalesTotal, claimed_minor: int, shares_minor: int, goods_month: int, shares_month: int
     ) -> MemberAccounts:
         """Return accounts in which anna sells goods to bert, who distributes shares to cleo."""
         free = make_total(900, 0)
-        member_accounts: MemberAccounts = {A: {make_key(B, bought): AccountEntry(goods)}, B: {}, C: {}}
-        organizer_entry = AccountEntry(bought=goods, pool=GroupBuyFees(goods_minor=claimed_minor))
+        member_accounts: MemberAccounts = {A: {make_key(B, goods_month): AccountEntry(goods)}, B: {}, C: {}}
+        organizer_entry = AccountEntry(bought=goods, group_buy_fees=GroupBuyFees(goods_minor=claimed_minor))
         member_accounts[B] = {
-            make_key(A, bought): organizer_entry,
-            make_key(C, handed_out): AccountEntry(free, pool=GroupBuyFees(sold_minor=shares_minor)),
+            make_key(A, goods_month): organizer_entry,
+            make_key(C, shares_month): AccountEntry(free, group_buy_fees=GroupBuyFees(sold_minor=shares_minor)),
         }
         member_accounts[C] = {
-            make_key(B, handed_out): AccountEntry(bought=free, pool=GroupBuyFees(bought_minor=shares_minor))
+            make_key(B, shares_month): AccountEntry(bought=free, group_buy_fees=GroupBuyFees(bought_minor=shares_minor))
         }
         return member_accounts
 
-    add_accounts("a pool", "the owner alone owes", make_group_buy(sale, 20, 19, DECEMBER, DECEMBER))
-    add_accounts("more shares than goods", "the rest is owed", make_group_buy(sale, 20, 95, DECEMBER, DECEMBER))
+    add_accounts("group buy", "only the supplier owes a fee", make_group_buy(sale, 20, 19, DECEMBER, DECEMBER))
     add_accounts(
-        "goods that owe less than is said", "count for that", make_group_buy(sale, 500, 95, DECEMBER, DECEMBER)
+        "more shares than goods",
+        "the organizer owes the uncovered fee",
+        make_group_buy(sale, 20, 95, DECEMBER, DECEMBER),
+    )
+    add_accounts(
+        "overstated fee on goods", "capped at the supplier's fee", make_group_buy(sale, 500, 95, DECEMBER, DECEMBER)
     )
     inflated = make_group_buy(sale, 500, 95, DECEMBER, DECEMBER)
-    inflated[B][make_key(A)] = AccountEntry(bought=make_total(25_000, 500), pool=GroupBuyFees(goods_minor=500))
-    add_accounts("goods made up", "the owner's word counts", inflated)
+    inflated[B][make_key(A)] = AccountEntry(
+        bought=make_total(25_000, 500), group_buy_fees=GroupBuyFees(goods_minor=500)
+    )
+    add_accounts("invented goods", "the supplier's report counts", inflated)
     seller_left = make_group_buy(sale, 20, 19, DECEMBER, DECEMBER)
-    add_accounts("an owner that has left", "the organiser's word counts", {B: seller_left[B], C: seller_left[C]})
-    add_accounts("shares in the month after", "owe nothing", make_group_buy(sale, 20, 19, NOVEMBER, DECEMBER))
+    add_accounts("supplier has left", "the organizer's report counts", {B: seller_left[B], C: seller_left[C]})
+    add_accounts(
+        "shares in the following month", "no fee is owed on them", make_group_buy(sale, 20, 19, NOVEMBER, DECEMBER)
+    )
     others = make_group_buy(make_total(1_000, 20), 20, 19, DECEMBER, DECEMBER)
     others[A] |= {
         make_key(B, NOVEMBER): AccountEntry(make_total(5_000, 100)),
         make_key(B): AccountEntry(make_total(-4_000, -80)),
     }
     others[B] |= {make_key(A, NOVEMBER): AccountEntry(bought=make_total(5_000, 100))}
-    others[B][make_key(A)] = AccountEntry(bought=make_total(-4_000, -80), pool=GroupBuyFees(goods_minor=20))
-    add_accounts("other goods came back", "the shares owe nothing all the same", others)
-    add_accounts("goods in the month after", "take it off again", make_group_buy(sale, 20, 19, DECEMBER, NOVEMBER))
+    others[B][make_key(A)] = AccountEntry(bought=make_total(-4_000, -80), group_buy_fees=GroupBuyFees(goods_minor=20))
+    add_accounts("counterparty goods returned", "the shares remain covered", others)
+    add_accounts(
+        "goods in the following month", "the charge is reversed", make_group_buy(sale, 20, 19, DECEMBER, NOVEMBER)
+    )
 
     def add_witnesses(
         name: str, description: str, lists: Mapping[str, tuple[int, ...]], at_ms: int = 600, office: str = ""
@@ -126,14 +138,18 @@ def build_treasury_vectors() -> list[Vector]:
             )
         )
 
-    add_witnesses("no witness", "all counts", {})
-    add_witnesses("one witness", "settles nothing alone", {"bert": ()})
-    add_witnesses("two that differ", "half is enough", {"bert": (), "cleo": (1, 2)})
-    add_witnesses("three", "two name 1, one names 2", {"bert": (1,), "cleo": (1, 2), "dora": ()})
-    add_witnesses("the member itself", "is no witness", {"anna": (1,), "bert": (2,)})
-    add_witnesses("lists from before the last term", "are not heard", {"bert": (1,), "cleo": (1,)}, at_ms=499)
-    add_witnesses("lists for another office", "are not heard", {"bert": (1,), "cleo": (1,)}, office="editor")
+    add_witnesses("no witness", "all records count", {})
+    add_witnesses("one witness", "a single list has no effect", {"bert": ()})
+    add_witnesses("two witnesses disagree", "half is enough", {"bert": (), "cleo": (1, 2)})
+    add_witnesses(
+        "three witnesses", "two list record 1, one lists record 2", {"bert": (1,), "cleo": (1, 2), "dora": ()}
+    )
+    add_witnesses("author as witness", "the author's own list is ignored", {"anna": (1,), "bert": (2,)})
+    add_witnesses("lists from before the last term", "they are ignored", {"bert": (1,), "cleo": (1,)}, at_ms=499)
+    add_witnesses("lists for another office", "they are ignored", {"bert": (1,), "cleo": (1,)}, office="editor")
     many = {f"witness {number}": (1,) if number % 2 else (2,) for number in range(12)}
-    add_witnesses("twelve", "the first seven by lot are heard", many)
-    add_witnesses("a long list", "two parts", {"bert": tuple(range(501)), "cleo": (500,), "dora": (499, 500)})
+    add_witnesses("twelve witnesses", "the first seven in hash order count", many)
+    add_witnesses(
+        "long list", "it is split into two records", {"bert": tuple(range(501)), "cleo": (500,), "dora": (499, 500)}
+    )
     return vectors

@@ -51,7 +51,7 @@ def test_treasury_report_is_shown_and_only_treasurer_can_record(member: NodeCli)
     assert "1 of 1 members report node costs of 6.50 EUR per month." in output
     assert "Only the treasurer" in member.run_failing("treasury", "record", "contribution", "250", "--name", "Mill")
     assert "is not a valid period" in member.run_failing("treasury", "show", "soon")
-    assert member.invoke("treasury", "export", "--format", "csv").stdout.startswith("date,what,who,amount")
+    assert member.invoke("treasury", "export", "--format", "csv").stdout.startswith("date,kind,payee,amount")
 
 
 def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:

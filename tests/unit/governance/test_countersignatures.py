@@ -39,7 +39,7 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
     elect_treasurer(net, "cara")
     for amount in ("5", "7"):
         net.run_operation(
-            "cara", treasury_operations.record_journal_entry, what="contribution", amount=amount, name="Mill"
+            "cara", treasury_operations.record_journal_entry, kind="contribution", amount=amount, name="Mill"
         )
     run_poll(net, dict.fromkeys(FIVE, "yes"), effect={"what": "recall", "office": "treasurer", "member": "cara"})
     elect_treasurer(net, "bert")
@@ -102,7 +102,7 @@ def test_former_treasurer_cannot_add_or_remove_entries(coop: InMemoryCoop) -> No
     in_term_ms = int(get_record_keys(coop, "cara", JOURNAL_COLLECTION)[0].partition(b"-")[0])
     coop.clock.tick(11)
     run_countersigning(coop)
-    late = {"what": "contribution", "at_ms": in_term_ms + 1, "amount_minor": 900, "currency": "EUR"}
+    late = {"kind": "contribution", "at_ms": in_term_ms + 1, "amount_minor": 900, "currency": "EUR"}
     publish_rows(
         coop,
         "cara",
@@ -135,7 +135,7 @@ def test_late_witness_confirms_what_others_countersigned(coop: InMemoryCoop) -> 
     coop.clock.tick(11)
     first, second, third = sorted(("anna", "bert", "dora"))
     run_countersigning(coop, first, second)
-    late = {"what": "contribution", "at_ms": coop.clock.now_us // 1_000 - 660_000, "amount_minor": 900}
+    late = {"kind": "contribution", "at_ms": coop.clock.now_us // 1_000 - 660_000, "amount_minor": 900}
     publish_rows(coop, "cara", (JOURNAL_COLLECTION, b"late", {**late, "currency": "EUR"}))
     coop.clock.tick(60)
     run_countersigning(coop, third)
@@ -160,7 +160,7 @@ def test_standby_witness_steps_in_when_others_are_absent(coop: InMemoryCoop, mon
 
 def fabricate_entry(net: InMemoryCoop, *members: str) -> None:
     """Make members countersign and store an entry, dated within cara's term, that she never wrote."""
-    entry = {"what": "contribution", "at_ms": 0, "amount_minor": 900, "currency": "EUR", "name": "Nobody"}
+    entry = {"kind": "contribution", "at_ms": 0, "amount_minor": 900, "currency": "EUR", "name": "Nobody"}
     entry["at_ms"] = int(get_record_keys(net, "cara", JOURNAL_COLLECTION)[0].partition(b"-")[0]) + 1
     row = (JOURNAL_COLLECTION, b"never", records.encode_record(JOURNAL_COLLECTION, b"never", entry))
     about, digest = net["cara"].member_id, catalog_countersignatures.compute_record_digest(*row)

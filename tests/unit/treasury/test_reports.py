@@ -146,14 +146,14 @@ def test_accounts_are_published_at_most_hourly(post: FakeTransport) -> None:
 
 def test_only_treasurer_records_entries_and_all_nodes_see_them(post: FakeTransport) -> None:
     net = post.net
-    fields = {"what": "contribution", "amount": "250", "name": "Mill | Street", "text": 'a "gift"'}
+    fields = {"kind": "contribution", "amount": "250", "name": "Mill | Street", "description": 'a "gift"'}
     with pytest.raises(NodeError, match="Only the treasurer"):
         net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
     appoint_treasurer(net, "cara")
     net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
-    net.run_operation("cara", treasury_operations.record_journal_entry, what="spending", amount="0.01", name="x")
+    net.run_operation("cara", treasury_operations.record_journal_entry, kind="expense", amount="0.01", name="x")
     with pytest.raises(InvalidInputError, match="Invalid journal entry"):
-        net.run_operation("cara", treasury_operations.record_journal_entry, **{**fields, "what": "loan"})
+        net.run_operation("cara", treasury_operations.record_journal_entry, **{**fields, "kind": "loan"})
     (euros,) = net.run_operation("bert", treasury_operations.show_treasury)["currencies"]
     assert euros["balance"]["text"] == "249.99 EUR"
     assert [(item["who"], item["by"]) for item in euros["undecided"]] == [("x", "cara")]
@@ -162,15 +162,15 @@ def test_only_treasurer_records_entries_and_all_nodes_see_them(post: FakeTranspo
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
-        ({"what": "fee"}, "Select a member"),
+        ({"kind": "fee"}, "Select a member"),
         ({"amount": "-5"}, "-5"),
         ({"amount": "0"}, "Invalid journal entry"),
         ({"amount": "1.5", "currency": "JPY"}, "1.5"),
         ({"amount": "1", "currency": "euros"}, "Invalid journal entry"),
         ({"day": "2999-01-01"}, "cannot be in the future"),
         ({"day": "31.12.2026"}, "in the form 2026-12-31"),
-        ({"link": "javascript:alert(1)"}, "must start with https"),
-        ({"what": "spending", "vote": "ab"}, "No approved spending matches"),
+        ({"url": "javascript:alert(1)"}, "must start with https"),
+        ({"kind": "expense", "vote": "ab"}, "No approved spending matches"),
         ({"period": "2026-13"}, "is not a valid period"),
     ],
 )
@@ -178,7 +178,7 @@ def test_invalid_journal_entry_is_rejected(post: FakeTransport, fields: dict[str
     appoint_treasurer(post.net, "cara")
     with pytest.raises(InvalidInputError, match=message):
         post.net.run_operation(
-            "cara", treasury_operations.record_journal_entry, **{"what": "contribution", "amount": "1", **fields}
+            "cara", treasury_operations.record_journal_entry, **{"kind": "contribution", "amount": "1", **fields}
         )
 
 
@@ -186,13 +186,13 @@ def test_former_treasurer_cannot_record_entries(post: FakeTransport) -> None:
     net = post.net
     until_ms = net.clock.now_us // 1_000 + 60_000
     appoint_treasurer(net, "cara", until_ms)
-    net.run_operation("cara", treasury_operations.record_journal_entry, what="contribution", amount="5")
+    net.run_operation("cara", treasury_operations.record_journal_entry, kind="contribution", amount="5")
     net.clock.tick(2)
     with pytest.raises(NodeError, match="Only the treasurer"):
-        net.run_operation("cara", treasury_operations.record_journal_entry, what="contribution", amount="5")
-    late = {"what": "spending", "at_ms": until_ms + 1, "amount_minor": 400, "currency": "EUR"}
+        net.run_operation("cara", treasury_operations.record_journal_entry, kind="contribution", amount="5")
+    late = {"kind": "expense", "at_ms": until_ms + 1, "amount_minor": 400, "currency": "EUR"}
     net.run_operation(
-        "cara", lambda tables, core: (None, own_records.publish_records(tables, core, [("booking", b"late", late)]))
+        "cara", lambda tables, core: (None, own_records.publish_records(tables, core, [("journal", b"late", late)]))
     )
     assert (
         net.run_operation("bert", treasury_operations.show_treasury)["currencies"][0]["balance"]["text"] == "5.00 EUR"
@@ -206,7 +206,7 @@ def test_fee_payment_counts_toward_its_stated_month(post: FakeTransport) -> None
     month = str(sales.to_month(now_ms))
     for period in (f"{month[:4]}-{month[4:]}", "2001"):
         post.net.run_operation(
-            "cara", treasury_operations.record_journal_entry, what="fee", amount="0.10", member=anna, period=period
+            "cara", treasury_operations.record_journal_entry, kind="fee", amount="0.10", member=anna, period=period
         )
     assert (
         get_member_totals(post.net.run_operation("bert", treasury_operations.show_treasury), "anna")["paid"]
@@ -226,12 +226,12 @@ def test_patronage_refunds_match_on_all_nodes_and_add_up(post: FakeTransport) ->
     publish_all_accounts(post)
     appoint_treasurer(net, "cara")
     set_policy(net, "refund_key", "trade")
-    net.run_operation("cara", treasury_operations.record_journal_entry, what="contribution", amount="100.01")
-    net.run_operation("cara", treasury_operations.record_journal_entry, what="spending", amount="10", name="Hall")
+    net.run_operation("cara", treasury_operations.record_journal_entry, kind="contribution", amount="100.01")
+    net.run_operation("cara", treasury_operations.record_journal_entry, kind="expense", amount="10", name="Hall")
     year = str(sales.to_month(net.clock.now_us // 1_000) // 100)
     bert = net["bert"].member_id.hex()
     net.run_operation(
-        "cara", treasury_operations.record_journal_entry, what="refund", amount="3", member=bert, period=year
+        "cara", treasury_operations.record_journal_entry, kind="patronage_refund", amount="3", member=bert, period=year
     )
     reports = [
         net.run_operation(name, treasury_operations.show_treasury)["currencies"][0] for name in ("anna", "bert", "cara")
@@ -262,8 +262,8 @@ def test_invalid_period_is_rejected(post: FakeTransport, period: str) -> None:
 def net_with_journal(post: FakeTransport) -> InMemoryCoop:
     """Return a co-op whose journal entries contain field separators and quotes."""
     appoint_treasurer(post.net, "cara")
-    for what, amount in (("contribution", "250"), ("rebate", "0.01"), ("spending", "0.12")):
-        fields = {"what": what, "amount": amount, "name": 'A | "B"; \\ C', "text": "x ; y"}
+    for kind, amount in (("contribution", "250"), ("rebate", "0.01"), ("expense", "0.12")):
+        fields = {"kind": kind, "amount": amount, "name": 'A | "B"; \\ C', "description": "x ; y"}
         post.net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
     return post.net
 
@@ -294,7 +294,7 @@ def test_beancount_export_opens_accounts_and_escapes_text(net_with_journal: InMe
 def test_csv_export_escapes_formulas(post: FakeTransport) -> None:
     net = post.net
     appoint_treasurer(net, "cara")
-    net.run_operation("cara", treasury_operations.record_journal_entry, what="rebate", amount="0.05", name="=1+1")
+    net.run_operation("cara", treasury_operations.record_journal_entry, kind="rebate", amount="0.05", name="=1+1")
     text = net.run_operation("bert", treasury_operations.export_treasury_journal, form="csv")["text"]
     assert "'=1+1,0.05,EUR" in text
 
@@ -307,7 +307,7 @@ def test_only_the_expense_exceeding_the_approval_is_flagged(
     monkeypatch.setattr(reports, "list_approved_spending", lambda *_: (approval,))
     for _ in range(2):
         post.net.run_operation(
-            "cara", treasury_operations.record_journal_entry, what="spending", amount="80", name="Print shop", vote="00"
+            "cara", treasury_operations.record_journal_entry, kind="expense", amount="80", name="Print shop", vote="00"
         )
     (euros,) = post.net.run_operation("bert", treasury_operations.show_treasury)["currencies"]
     assert (len(euros["bookings"]), len(euros["undecided"])) == (2, 1)

@@ -20,7 +20,7 @@ from coopnode.treasury.sponsors import FeaturedSponsor
 from tests.support.members import InMemoryCoop
 from tests.unit.treasury.test_reports import appoint_treasurer
 
-MILL = {"what": "contribution", "amount": "250", "name": "Mill Street", "link": "https://mill.example"}
+MILL = {"kind": "contribution", "amount": "250", "name": "Mill Street", "url": "https://mill.example"}
 
 
 @pytest.fixture
@@ -48,7 +48,7 @@ def test_sponsor_is_shown_only_if_enabled_by_vote(net: InMemoryCoop, monkeypatch
     assert get_todays_sponsor(net) == FeaturedSponsor("Mill Street", "https://mill.example")
 
 
-REBATE = {"what": "rebate", "amount": "1", "name": "x", "until": "2999-12-31"}
+REBATE = {"kind": "rebate", "amount": "1", "name": "x", "until": "2999-12-31"}
 
 
 @pytest.mark.parametrize("fields", [MILL, {**MILL, "until": "2001-01-01"}, REBATE])
@@ -62,16 +62,16 @@ def test_anonymous_expired_and_rebate_entries_are_not_shown(
 
 def test_non_http_link_is_dropped(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     set_sponsor_policy(net, "yes", monkeypatch)
-    fields = {"what": "contribution", "at_ms": 1, "amount_minor": 1, "currency": "EUR", "name": "x", "until_ms": 2**52}
-    value = {**fields, "link": "javascript:alert(1)"}
+    fields = {"kind": "contribution", "at_ms": 1, "amount_minor": 1, "currency": "EUR", "name": "x", "until_ms": 2**52}
+    value = {**fields, "url": "javascript:alert(1)"}
     net.run_operation(
-        "anna", lambda tables, core: (None, own_records.publish_records(tables, core, [("booking", b"raw", value)]))
+        "anna", lambda tables, core: (None, own_records.publish_records(tables, core, [("journal", b"raw", value)]))
     )
     assert get_todays_sponsor(net) == FeaturedSponsor("x", "")
 
 
 def test_rotation_is_fair_and_independent_of_entry_order() -> None:
-    entry = journal.parse_journal_entry({"what": "contribution", "at_ms": 1, "amount_minor": 1, "currency": "EUR"})
+    entry = journal.parse_journal_entry({"kind": "contribution", "at_ms": 1, "amount_minor": 1, "currency": "EUR"})
     entries = [PostedEntry(entry, b"a" * 20, bytes([key])) for key in range(5)]
     picks = [sponsors.select_sponsor(entries, b"p" * 32, day) for day in range(60)]
     assert all(picks.count(candidate) == 12 for candidate in entries)

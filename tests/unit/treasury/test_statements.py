@@ -155,7 +155,7 @@ def test_treasurer_settles_statements_without_counting_them_as_income(post: Fake
     net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, period=MONTH)
     (treasury,) = net.run_operation("anna", treasury_operations.show_treasury)["currencies"]
     assert (treasury["balance"]["minor"], treasury["passing"]["minor"], treasury["came_in"]["minor"]) == (40, 0, 40)
-    assert get_balances(post, "bert", "open") == {"anna": 0, "bert": 0}
+    assert get_balances(post, "bert", "outstanding") == {"anna": 0, "bert": 0}
     journal = net.run_operation("bert", treasury_operations.export_treasury_journal, form="beancount")["text"]
     assert journal.count("open Liabilities:Members") == 1
 
@@ -172,13 +172,13 @@ def test_repeated_settlement_is_recorded_once(post: FakeTransport, monkeypatch: 
         with pytest.raises(InvalidInputError, match="no outstanding balance"):
             net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
     net.run_operation("cara", treasury_operations.report_node_cost, amount="1")
-    assert get_balances(post, "anna", "open")["bert"] == 0
+    assert get_balances(post, "anna", "outstanding")["bert"] == 0
 
 
-@pytest.mark.parametrize("what", ["payment", "payout"])
-def test_partial_payment_requires_member_and_month(post: FakeTransport, what: str) -> None:
+@pytest.mark.parametrize("kind", ["payment", "payout"])
+def test_partial_payment_requires_member_and_month(post: FakeTransport, kind: str) -> None:
     appoint_treasurer(post.net, "cara")
-    fields: dict[str, str] = {"what": what, "amount": "1"}
+    fields: dict[str, str] = {"kind": kind, "amount": "1"}
     with pytest.raises(InvalidInputError, match="Select a member"):
         post.net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
     with pytest.raises(InvalidInputError, match="Specify the month"):

@@ -214,7 +214,7 @@ def test_buyer_inventing_share_fees_is_reported() -> None:
     ledgers = make_ledgers(make_group_purchase(1, ANNA, BERT), make_share_sale(2, BERT, CARA))
     assert accounts.reconcile_accounts(ledgers).discrepancies == ()
     ((place, entry),) = ledgers[CARA].items()
-    ledgers[CARA] = {place: replace(entry, pool=replace(entry.pool, bought_minor=10**9))}
+    ledgers[CARA] = {place: replace(entry, group_buy_fees=replace(entry.group_buy_fees, bought_minor=10**9))}
     (difference,) = accounts.reconcile_accounts(ledgers).discrepancies
     assert (difference.seller, difference.buyer) == (BERT, CARA)
     theirs = ledgers[BERT][replace(place, counterparty=CARA)]

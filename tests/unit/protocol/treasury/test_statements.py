@@ -38,7 +38,7 @@ def run_billing(ledgers: Ledgers, *journal_entries: JournalEntry) -> StatementRu
 def make_journal_entry(
     kind: JournalEntryKind, amount_minor: int, member: bytes = ANNA, **overrides: Any
 ) -> JournalEntry:
-    fields = {"what": kind.value, "amount_minor": amount_minor, "member": member, "currency": "EUR", "month": MONTH}
+    fields = {"kind": kind.value, "amount_minor": amount_minor, "member": member, "currency": "EUR", "month": MONTH}
     return journal.parse_journal_entry({"at_ms": NOVEMBER_MS, **fields, **overrides})
 
 
@@ -81,7 +81,8 @@ def test_honest_statements_have_no_discrepancies_and_can_be_settled(sales: list[
     ]
     after = run_billing(ledgers, *journal_entries)
     assert all(
-        statement.open_minor == 0 and not statement.get_settlement_entries() for statement in after.statements.values()
+        statement.outstanding_minor == 0 and not statement.get_settlement_entries()
+        for statement in after.statements.values()
     )
     for currency in ("EUR", "CHF"):
         totals = journal.summarize_journal(journal_entries, currency, {})
@@ -110,22 +111,22 @@ def test_journal_entries_settle_only_their_month_and_member() -> None:
     others = [
         make_journal_entry(JournalEntryKind.PAYOUT, 7, month=202612),
         make_journal_entry(JournalEntryKind.CONTRIBUTION, 7),
-        journal.parse_journal_entry({"what": "fee", "at_ms": NOVEMBER_MS, "amount_minor": 7, "currency": "EUR"}),
+        journal.parse_journal_entry({"kind": "fee", "at_ms": NOVEMBER_MS, "amount_minor": 7, "currency": "EUR"}),
     ]
     statement = run_billing(ledgers, *others).statements[ANNA, "EUR"]
-    assert (statement.balance_minor, statement.open_minor) == (982, 982)
+    assert (statement.balance_minor, statement.outstanding_minor) == (982, 982)
     assert statement.get_settlement_entries() == [(JournalEntryKind.FEE, 18), (JournalEntryKind.PAYOUT, 1_000)]
     paid = run_billing(
         ledgers, make_journal_entry(JournalEntryKind.FEE, 30), make_journal_entry(JournalEntryKind.PAYMENT, 5)
     ).statements[ANNA, "EUR"]
-    assert (paid.open_minor, paid.get_settlement_entries()) == (1_017, [(JournalEntryKind.PAYOUT, 1_017)]), (
+    assert (paid.outstanding_minor, paid.get_settlement_entries()) == (1_017, [(JournalEntryKind.PAYOUT, 1_017)]), (
         "the overpayment is paid back"
     )
 
 
 def test_billed_amounts_round_trip_through_record() -> None:
     ((_, entry),) = make_ledgers(make_sale(1, ANNA, BERT, 1_000), make_sale(2, BERT, ANNA, -300))[ANNA].items()
-    assert (entry.sold_bill, entry.bought_bill) == (BilledAmounts(1_000, 0), BilledAmounts(0, 300))
+    assert (entry.billed_sales, entry.billed_purchases) == (BilledAmounts(1_000, 0), BilledAmounts(0, 300))
     assert accounts.parse_account_entry(entry.to_value()) == entry
 
 

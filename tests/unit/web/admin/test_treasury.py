@@ -48,18 +48,18 @@ async def test_treasury_requires_login_and_treasurer_to_write(node: RunningNode,
         assert (await node.get(path)).status == 303
         assert (await member.get(path)).status == 200
     assert "Add journal entry" not in (await member.get("/admin/treasury")).text
-    rejected = await member.post_form("/admin/treasury", what="contribution", amount="5")
+    rejected = await member.post_form("/admin/treasury", kind="contribution", amount="5")
     assert (rejected.status, "Only the treasurer" in rejected.text) == (400, True)
 
 
 async def test_treasurer_records_and_exports_entries(member: AdminSession, treasurer: None) -> None:
-    fields = {"what": "contribution", "amount": "250", "name": "Mill <b>Street</b>", "text": "for the hall"}
+    fields = {"kind": "contribution", "amount": "250", "name": "Mill <b>Street</b>", "description": "for the hall"}
     assert (await member.post_form("/admin/treasury", **fields)).status == 303
     assert (await member.post_form("/admin/treasury/cost", amount="6.50")).status == 303
     page = parse_page(await member.get("/admin/treasury"))
     for text in ("€250.00 balance", "Mill <b>Street</b>", "1 of 1 members reports hosting costs of €6.50"):
         assert text in page.text
-    invalid = await member.post_form("/admin/treasury", what="fee", amount="5", text="<i>kept</i>")
+    invalid = await member.post_form("/admin/treasury", kind="fee", amount="5", description="<i>kept</i>")
     assert (invalid.status, "Select a member" in invalid.text, "&lt;i&gt;kept" in invalid.text) == (400, True, True)
     export = await member.get("/admin/treasury/export?form=csv")
     assert "contribution,Mill <b>Street</b>,250.00,EUR,for the hall" in export.text
@@ -71,7 +71,7 @@ async def test_treasurer_records_and_exports_entries(member: AdminSession, treas
 async def test_sponsor_is_shown_only_if_policy_allows(
     member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    fields = {"what": "contribution", "amount": "250", "name": "Mill Street", "link": "https://mill.example"}
+    fields = {"kind": "contribution", "amount": "250", "name": "Mill Street", "url": "https://mill.example"}
     await member.post_form("/admin/treasury", **fields, until="2999-12-31")
     assert "Mill Street" not in (await member.node.get("/members")).text
     monkeypatch.setattr(parameters, "get_choice_parameter", lambda *_: "yes")
