@@ -23,7 +23,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
-from coopnode.governance.members import founding
+from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.join import join_coop
@@ -78,11 +78,9 @@ async def run_author(core: NodeContext, count: int, seed: int) -> None:
     """Create a co-op, invite the follower, publish listings and serve them."""
 
     async def work(node: NodeRuntime) -> None:
-        await node.run_action(lambda tables: founding.create_coop(tables, core, name="Benchmark", charter="fast"))
-        result = await node.run_action(
-            lambda tables: founding.create_invitation(tables, core, uses=100, days=1, endpoints=[node.url])
-        )
-        report_to_parent(invitation=result["invitation"])
+        await node.execute(CreateCoop("Benchmark", charter="fast"))
+        result = await node.execute(CreateInvitation(uses=100, days=1, endpoints=[node.url]))
+        report_to_parent(invitation=result.invitation)
         await asyncio.to_thread(sys.stdin.readline)  # Wait until the follower has been admitted.
         listings_path = core.data_dir.path.parent / "listings"
         size = await asyncio.to_thread(write_listing_batches, listings_path, count, seed)

@@ -55,10 +55,7 @@ class CliContext:
         """Run an operation that sends something to other members, and warn if the node is not running."""
         with self.open_client() as client:
             result = client.execute(request)
-            if not client.is_running and len(client.call("coop.show")["members"]) > 1:
-                output.print_note(
-                    "The node is not running. Other members will receive this after the next `coopnode run`."
-                )
+            _warn_if_stopped(client)
         return result
 
     def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
@@ -70,11 +67,15 @@ class CliContext:
         """Call an operation that sends something to other members, and warn if the node is not running."""
         with self.open_client() as client:
             response = client.call(name, **arguments)
-            if not client.is_running and len(client.call("coop.show")["members"]) > 1:
-                output.print_note(
-                    "The node is not running. Other members will receive this after the next `coopnode run`."
-                )
+            _warn_if_stopped(client)
         return response
+
+
+def _warn_if_stopped(client: RpcClient) -> None:
+    from coopnode.governance.members.rpc_schemas import GetCoop  # `--help` must import only click
+
+    if not client.is_running and len(client.execute(GetCoop()).members) > 1:
+        output.print_note("The node is not running. Other members will receive this after the next `coopnode run`.")
 
 
 pass_state = click.make_pass_decorator(CliContext)

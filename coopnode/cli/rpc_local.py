@@ -19,10 +19,11 @@ from coopnode.common.errors import NodeError
 from coopnode.common.rpc import ResultT, RpcRequest, get_operation_name
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext, open_context
-from coopnode.governance.members import keys
+from coopnode.governance.members import founding, keys
+from coopnode.governance.members.rpc_schemas import JoinCoop, JoinResult, RecoveredIdentity, RecoverKeys
 from coopnode.inventory import feeds
 from coopnode.node import registry, upgrade
-from coopnode.p2p.join import fetch_chain, join_coop
+from coopnode.p2p.join import fetch_chain
 from coopnode.storage import Transaction
 
 _NOT_RUNNING_MESSAGE = "No node is running in {folder}. Start it with `coopnode run`."
@@ -72,10 +73,19 @@ class LocalRpcClient:
         local_operations: dict[type[RpcRequest[Any]], Callable[[Any], Any]] = {
             # Catalog
             # Governance
+            JoinCoop: self._join_coop,
+            RecoverKeys: self._recover_keys,
         }
         run: Callable[[Any], Any] = local_operations.get(type(request)) or self._run_in_transaction
         result: ResultT = run(request)
         return result
+
+    def _join_coop(self, request: JoinCoop) -> JoinResult:
+        return asyncio.run(founding.join_coop(self._context, request))
+
+    def _recover_keys(self, request: RecoverKeys) -> RecoveredIdentity:
+        member_names = asyncio.run(fetch_chain(self._context, request.invitation))
+        return self._context.write(keys.recover_keys, self._context, request, member_names)
 
     def _run_in_transaction(self, request: RpcRequest[Any]) -> Any:
         name = get_operation_name(type(request))
@@ -95,13 +105,6 @@ class LocalRpcClient:
         """Run an operation in a single transaction."""
         if name == "search":
             return self._search(**arguments)
-        if name == "coop.join":
-            return asyncio.run(
-                join_coop(self._context, arguments["invitation"], associate=arguments.get("associate", False))
-            )
-        if name == "key.regain":
-            coop_name = asyncio.run(fetch_chain(self._context, arguments.pop("invitation")))
-            return self._context.write(keys.recover_keys, self._context, member_names=coop_name, **arguments)
         if name in _ONLINE_OPERATIONS | set(feeds.RUNNING_NODE_OPERATIONS):
             raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
         operation = registry.require_operation(name)

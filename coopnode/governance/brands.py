@@ -7,20 +7,32 @@ all nodes without changing any listing.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from coopnode.catalog import member_names, publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation, parse_date_ms
+from coopnode.core.rpc import mutation, parse_date_ms, query
 from coopnode.governance import office_records, offices
 from coopnode.governance.guide_markup import get_image_name
+from coopnode.governance.rpc_schemas import (
+    BrandLicense,
+    BrandList,
+    BrandView,
+    GrantBrandLicense,
+    ListBrands,
+    RemoveBrand,
+    RevokeBrandLicense,
+    SavedBrand,
+    SetBrand,
+)
 from coopnode.protocol.catalog import office_records as catalog_office_records
 from coopnode.protocol.catalog.office_records import BRAND, LABEL, STEWARD
 from coopnode.storage import Transaction
@@ -51,6 +63,19 @@ class CoopBrand:
         url = str(self.fields.get("mark", ""))
         return url if url.startswith(_URL_SCHEMES) else ""
 
+    @property
+    def logo_version(self) -> str:
+        """A value that changes with the logo's URL, so that logos can be cached forever."""
+        return get_image_name(self.logo_url) if self.logo_url else ""
+
+
+@dataclass(frozen=True, slots=True)
+class ListingBrand:
+    """The co-op brand that a listing names."""
+
+    brand: CoopBrand
+    is_licensed: bool
+
 
 def load_brands(tx: Transaction, context: NodeContext) -> dict[str, CoopBrand]:
     """Return the co-op's brands by key."""
@@ -67,8 +92,10 @@ def load_brands(tx: Transaction, context: NodeContext) -> dict[str, CoopBrand]:
     return {key: CoopBrand(key, fields, licenses.get(key, {})) for key, fields in brand_fields.items()}
 
 
-def get_listing_brand(tx: Transaction, context: NodeContext, catalog: CatalogReader, listing: Json) -> Json | None:
-    """Return the co-op brand named by a listing, with `is_licensed`, or None."""
+def get_listing_brand(
+    tx: Transaction, context: NodeContext, catalog: CatalogReader, listing: Json
+) -> ListingBrand | None:
+    """Return the co-op brand named by a listing, or None."""
     brand_name = str(listing.get("brand", "")).strip().casefold()
     all_brands: dict[str, CoopBrand] = catalog.get_or_compute("brands", lambda: load_brands(tx, context))
     coop_brand = next(
@@ -78,31 +105,34 @@ def get_listing_brand(tx: Transaction, context: NodeContext, catalog: CatalogRea
         return None
     grant = coop_brand.licenses.get(listing["member"])
     is_licensed = catalog_office_records.can_use_brand(grant, listing["sku"], listing, context.env.now_ms())
-    return {**_serialize_identity(coop_brand), "is_licensed": is_licensed}
+    return ListingBrand(coop_brand, is_licensed)
 
 
-def serialize_brands(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[Json]:
-    """Return all brands and their licenses as JSON."""
+def build_brand_views(tx: Transaction, context: NodeContext, catalog: CatalogReader) -> list[BrandView]:
+    """Return all brands with the licenses of current members."""
     now_ms = context.env.now_ms()
     return [
-        {
-            **_serialize_identity(coop_brand),
-            "text": coop_brand.fields.get("text", ""),
-            "guide": coop_brand.fields.get("guide", ""),
-            "licenses": [
-                {
-                    "member": member,
-                    "member_name": catalog.get_member_name(bytes.fromhex(member)),
-                    "category": fields.get("category", []),
-                    "tag": fields.get("tag", ""),
-                    "skus": fields.get("skus", []),
-                    "until_ms": fields.get("until_ms"),
-                    "is_over": now_ms > fields.get("until_ms", now_ms),
-                }
+        BrandView(
+            key=coop_brand.key,
+            name=coop_brand.name,
+            logo_url=coop_brand.logo_url,
+            logo_version=coop_brand.logo_version,
+            description=coop_brand.fields.get("text", ""),
+            guide=coop_brand.fields.get("guide", ""),
+            licenses=[
+                BrandLicense(
+                    member=member,
+                    member_name=catalog.get_member_name(bytes.fromhex(member)),
+                    category=fields.get("category", []),
+                    tag=fields.get("tag", ""),
+                    skus=fields.get("skus", []),
+                    until_ms=fields.get("until_ms"),
+                    is_expired=now_ms > fields.get("until_ms", now_ms),
+                )
                 for member, fields in coop_brand.licenses.items()
                 if _is_member(context, member)
             ],
-        }
+        )
         for coop_brand in load_brands(tx, context).values()
     ]
 
@@ -110,84 +140,72 @@ def serialize_brands(tx: Transaction, context: NodeContext, catalog: CatalogRead
 # RPC operations
 
 
-def list_brands(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_brands(tx: Transaction, context: NodeContext, request: ListBrands) -> BrandList:
     """List the co-op's brands and their licenses."""
-    return {"brands": serialize_brands(tx, context, CatalogReader(tx, context))}, PostCommit()
+    return BrandList(build_brand_views(tx, context, CatalogReader(tx, context)))
 
 
-def set_brand(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    name: str,
-    text: str | None = None,
-    guide: str | None = None,
-    mark: str | None = None,
-) -> tuple[Json, PostCommit]:
-    """Create or update a brand. None keeps a field and an empty string clears it.
-
-    `guide` names the guide with the brand's requirements; `mark` is the logo URL.
-    """
+def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> tuple[SavedBrand, PostCommit]:
+    """Create or update a brand."""
     _require_steward(tx, context)
-    key = slugify(name)
+    key = slugify(request.name)
     if not key or len(key.encode()) > MAX_BRAND_KEY_BYTES:
         raise InvalidInputError("The brand name must be short and contain letters or digits.")
-    if mark and not mark.startswith(_URL_SCHEMES):
+    if request.logo_url and not request.logo_url.startswith(_URL_SCHEMES):
         raise InvalidInputError("The logo URL must start with https://.")
     existing = load_brands(tx, context).get(key)
     fields = {} if existing is None else dict(existing.fields)
-    updates = {"name": " ".join(name.split()), "text": text, "guide": guide, "mark": mark}
+    updates = {
+        "name": " ".join(request.name.split()),
+        "text": request.description,
+        "guide": request.guide,
+        "mark": request.logo_url,
+    }
     fields |= {field: value.strip() for field, value in updates.items() if value is not None}
     fields = {field: value for field, value in fields.items() if value != ""}
-    return {"key": key, **publication_status.legacy_publication_status(tx, context)}, _publish_record(
+    return SavedBrand(publication_status.get_publication_status(tx, context), key), _publish_record(
         tx, context, BRAND, key, fields
     )
 
 
-def remove_brand(tx: Transaction, context: NodeContext, *, brand: str) -> tuple[Json, PostCommit]:
+def remove_brand(tx: Transaction, context: NodeContext, request: RemoveBrand) -> tuple[PublishResult, PostCommit]:
     """Remove a brand. Its logo disappears from all listings."""
     _require_steward(tx, context)
-    coop_brand = _get_brand(tx, context, brand)
-    return publication_status.legacy_publication_status(tx, context), _publish_record(
+    coop_brand = _get_brand(tx, context, request.brand)
+    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
         tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "gone": True}
     )
 
 
 def grant_brand_license(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    brand: str,
-    member: str,
-    category: str = "",
-    tag: str = "",
-    skus: Sequence[str] = (),
-    until: str = "",
-) -> tuple[Json, PostCommit]:
+    tx: Transaction, context: NodeContext, request: GrantBrandLicense
+) -> tuple[PublishResult, PostCommit]:
     """License a brand to a member for all or some products, replacing any earlier license."""
     _require_steward(tx, context)
-    coop_brand, member_id = _get_brand(tx, context, brand), _resolve_member(tx, context, member)
+    coop_brand, member_id = _get_brand(tx, context, request.brand), _resolve_member(tx, context, request.member)
     fields: dict[str, Any] = {
-        "category": [part.strip() for part in category.split(">") if part.strip()],
-        "tag": tag.strip(),
-        "skus": [sku.strip() for sku in skus if sku.strip()],
-        "until_ms": parse_date_ms(until) + DAY_MS - 1 if until else "",
+        "category": [part.strip() for part in request.category.split(">") if part.strip()],
+        "tag": request.tag.strip(),
+        "skus": [sku.strip() for sku in request.skus if sku.strip()],
+        "until_ms": parse_date_ms(request.until) + DAY_MS - 1 if request.until else "",
     }
     fields = {field: value for field, value in fields.items() if value not in ("", [])}
     if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The end date is in the past. Choose a later date.")
-    return publication_status.legacy_publication_status(tx, context), _publish_record(
+    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
         tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", fields
     )
 
 
-def revoke_brand_license(tx: Transaction, context: NodeContext, *, brand: str, member: str) -> tuple[Json, PostCommit]:
+def revoke_brand_license(
+    tx: Transaction, context: NodeContext, request: RevokeBrandLicense
+) -> tuple[PublishResult, PostCommit]:
     """Revoke a member's brand license."""
     _require_steward(tx, context)
-    coop_brand, member_id = _get_brand(tx, context, brand), _resolve_member(tx, context, member)
+    coop_brand, member_id = _get_brand(tx, context, request.brand), _resolve_member(tx, context, request.member)
     if member_id.hex() not in coop_brand.licenses:
         raise NotFoundError("This member has no license for this brand.")
-    return publication_status.legacy_publication_status(tx, context), _publish_record(
+    return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
         tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", {"gone": True}
     )
 
@@ -231,16 +249,10 @@ def _is_member(context: NodeContext, member: str) -> bool:
     return any(member_id.hex() == member for member_id in context.require_membership().roster.current)
 
 
-def _serialize_identity(coop_brand: CoopBrand) -> Json:
-    """Return a brand's key, name and logo. `mark_version` changes with the URL, so logos can be cached forever."""
-    version = get_image_name(coop_brand.logo_url) if coop_brand.logo_url else ""
-    return {"key": coop_brand.key, "name": coop_brand.name, "mark": coop_brand.logo_url, "mark_version": version}
-
-
 OPERATIONS = (
-    LegacyOperation("brand.list", list_brands, is_read_only=True),
-    LegacyOperation("brand.set", set_brand),
-    LegacyOperation("brand.remove", remove_brand),
-    LegacyOperation("brand.allow", grant_brand_license),
-    LegacyOperation("brand.forbid", revoke_brand_license),
+    query(ListBrands, list_brands),
+    mutation(SetBrand, set_brand),
+    mutation(RemoveBrand, remove_brand),
+    mutation(GrantBrandLicense, grant_brand_license),
+    mutation(RevokeBrandLicense, revoke_brand_license),
 )

@@ -8,22 +8,34 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
+
+from msgspec.structs import asdict
 
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.common.i18n import ENGLISH
-from coopnode.common.schemas import Json
 from coopnode.common.text import slugify
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.governance import guide_markup, office_records, offices
+from coopnode.governance.rpc_schemas import (
+    GetGuide,
+    GuideList,
+    GuideVersion,
+    GuideView,
+    ListGuides,
+    RemoveGuide,
+    SavedGuide,
+    SetGuide,
+)
 from coopnode.protocol.catalog.office_records import EDITOR, GUIDE, HANDBOOK, OfficeRecord
 from coopnode.storage import Transaction
 
-GuideVersions = tuple[OfficeRecord, ...]
+GuideRecords = tuple[OfficeRecord, ...]
 """The versions of a guide in one language, newest first."""
 _LANGUAGE_PATTERN = re.compile("[a-z]{2,3}")
 
@@ -31,9 +43,9 @@ _LANGUAGE_PATTERN = re.compile("[a-z]{2,3}")
 # Queries
 
 
-def load_guides(tx: Transaction, context: NodeContext, *, include_private: bool) -> dict[str, dict[str, GuideVersions]]:
+def load_guides(tx: Transaction, context: NodeContext, *, include_private: bool) -> dict[str, dict[str, GuideRecords]]:
     """Return all guides by name and language. Members-only ones require `include_private`."""
-    guides: defaultdict[str, dict[str, GuideVersions]] = defaultdict(dict)
+    guides: defaultdict[str, dict[str, GuideRecords]] = defaultdict(dict)
     for subject, versions in office_records.load_office_records(
         tx, context, EDITOR, (GUIDE, HANDBOOK) if include_private else (GUIDE,)
     ).items():
@@ -45,19 +57,17 @@ def load_guides(tx: Transaction, context: NodeContext, *, include_private: bool)
 
 def list_guide_summaries(
     tx: Transaction, context: NodeContext, catalog: CatalogReader, language: str, *, include_private: bool
-) -> list[Json]:
+) -> list[GuideVersion]:
     """Return all guides sorted by title, preferring `language`, then English, then any other."""
     summaries = []
     for name, languages in load_guides(tx, context, include_private=include_private).items():
         selected_language = _select_language(languages, language)
         versions = languages[selected_language]
-        summaries.append(
-            {"name": name, "language": selected_language, **_serialize_version(versions[0], len(versions), catalog)}
-        )
-    return sorted(summaries, key=lambda summary: (summary["title"].casefold(), summary["name"]))
+        summaries.append(_build_version(name, selected_language, len(versions), versions[0], catalog))
+    return sorted(summaries, key=lambda summary: (summary.title.casefold(), summary.name))
 
 
-def get_guide(
+def load_guide(
     tx: Transaction,
     context: NodeContext,
     catalog: CatalogReader,
@@ -66,7 +76,7 @@ def get_guide(
     number: int = 0,
     *,
     include_private: bool,
-) -> Json:
+) -> GuideView:
     """Return a version of a guide; `number` is 1-based, and 0 is the newest. Raises NotFoundError."""
     languages = load_guides(tx, context, include_private=include_private).get(name)
     if languages is None:
@@ -76,17 +86,14 @@ def get_guide(
     if not 0 <= number <= len(versions):
         raise NotFoundError("This version of the guide does not exist.")
     number = number or len(versions)
-    selected = versions[len(versions) - number]
-    return {
-        "name": name,
-        "language": selected_language,
-        **_serialize_version(selected, number, catalog),
-        "text": selected.fields["text"],
-        "languages": sorted(languages),
-        "versions": [
-            _serialize_version(version, len(versions) - offset, catalog) for offset, version in enumerate(versions)
-        ],
-    }
+    history = [
+        _build_version(name, selected_language, len(versions) - index, record, catalog)
+        for index, record in enumerate(versions)
+    ]
+    index = len(versions) - number
+    return GuideView(
+        **asdict(history[index]), text=versions[index].fields["text"], languages=sorted(languages), versions=history
+    )
 
 
 def find_guide_image_url(tx: Transaction, context: NodeContext, name: str, image_name: str) -> str | None:
@@ -108,76 +115,55 @@ def is_editor(tx: Transaction, context: NodeContext) -> bool:
 # RPC operations
 
 
-def list_guides(tx: Transaction, context: NodeContext, *, language: str = ENGLISH) -> tuple[Json, PostCommit]:
+def list_guides(tx: Transaction, context: NodeContext, request: ListGuides) -> GuideList:
     """List the guides and whether this member can edit them."""
-    summaries = list_guide_summaries(tx, context, CatalogReader(tx, context), language, include_private=True)
-    return {"guides": summaries, "is_editor": is_editor(tx, context)}, PostCommit()
+    summaries = list_guide_summaries(tx, context, CatalogReader(tx, context), request.language, include_private=True)
+    return GuideList(summaries, is_editor(tx, context))
 
 
-def show_guide(
-    tx: Transaction, context: NodeContext, *, name: str, language: str = ENGLISH, number: int = 0
-) -> tuple[Json, PostCommit]:
+def get_guide(tx: Transaction, context: NodeContext, request: GetGuide) -> GuideView:
     """Return a guide with its version history."""
-    return get_guide(
-        tx, context, CatalogReader(tx, context), name, language, number, include_private=True
-    ), PostCommit()
+    catalog = CatalogReader(tx, context)
+    return load_guide(tx, context, catalog, request.name, request.language, request.version, include_private=True)
 
 
-def write_guide(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    title: str,
-    text: str,
-    name: str = "",
-    language: str = ENGLISH,
-    note: str = "",
-    for_members: bool = False,
-    after_ms: int | None = None,
-) -> tuple[Json, PostCommit]:
-    """Create a guide or add a version to it. `name` defaults to a slug of the title.
-
-    `after_ms` enables optimistic locking: it is the time of the edited version, or 0 for a new guide. The write fails
-    if the current version differs.
-    """
+def set_guide(tx: Transaction, context: NodeContext, request: SetGuide) -> tuple[SavedGuide, PostCommit]:
+    """Create a guide or add a version to it. Fails if `base_version_ms` is set and is not the current version."""
     _require_editor(tx, context)
-    slug, language_code = slugify(name or title), language.strip().lower()
-    if not slug or not title.strip():
+    title, text, note = request.title.strip(), request.text.strip(), request.note.strip()
+    slug, language_code = slugify(request.name or title), request.language.strip().lower()
+    if not slug or not title:
         raise InvalidInputError("The title must contain letters or digits, because the URL is derived from it.")
     if not _LANGUAGE_PATTERN.fullmatch(language_code):
         raise InvalidInputError("Enter a two-letter language code, such as de.")
-    if not text.strip():
+    if not text:
         raise InvalidInputError("The guide is empty. Enter some text, or remove the guide.")
     subject = f"{slug}/{language_code}"
     versions = office_records.load_office_records(tx, context, EDITOR, (GUIDE, HANDBOOK)).get(subject, ())
     latest_ms = versions[0].at_ms if versions else 0
     visible_ms = latest_ms if versions and versions[0].fields.get("text") else 0
-    if after_ms == 0 != visible_ms:
+    if request.base_version_ms == 0 != visible_ms:
         raise InvalidInputError("This guide already exists. Edit it or choose another title.")
-    if after_ms is not None and after_ms != visible_ms:
+    if request.base_version_ms not in (None, visible_ms):
         raise InvalidInputError(
             "Someone saved a newer version while you were editing. Review it, then save again to replace it.",
-            code="changed",
+            code="edit_conflict",
         )
-    fields = {"title": title.strip(), "text": text.strip()} | ({"note": note.strip()} if note.strip() else {})
+    fields = {"title": title, "text": text} | ({"note": note} if note else {})
     post_commit = office_records.publish_office_records(
-        tx, context, [(HANDBOOK if for_members else GUIDE, subject, fields)], latest_ms
+        tx, context, [(HANDBOOK if request.members_only else GUIDE, subject, fields)], latest_ms
     )
-    return {
-        "name": slug,
-        "language": language_code,
-        **publication_status.legacy_publication_status(tx, context),
-    }, post_commit
+    return SavedGuide(publication_status.get_publication_status(tx, context), slug, language_code), post_commit
 
 
-def remove_guide(tx: Transaction, context: NodeContext, *, name: str, language: str = "") -> tuple[Json, PostCommit]:
+def remove_guide(tx: Transaction, context: NodeContext, request: RemoveGuide) -> tuple[PublishResult, PostCommit]:
     """Remove a guide in one or all languages. Recreating it restores its version history."""
     _require_editor(tx, context)
     rows, latest_ms = [], 0
     for collection in (GUIDE, HANDBOOK):
         for subject, versions in office_records.load_office_records(tx, context, EDITOR, (collection,)).items():
             slug, _, language_code = subject.rpartition("/")
-            if slug == name and language_code == (language or language_code):
+            if slug == request.name and language_code == (request.language or language_code):
                 latest_ms = max(latest_ms, versions[0].at_ms)
                 if versions[0].fields.get("text"):
                     # Use each collection's own title, so that a deletion does not leak a members-only title.
@@ -185,7 +171,7 @@ def remove_guide(tx: Transaction, context: NodeContext, *, name: str, language: 
     if not rows:
         raise NotFoundError("This guide does not exist.")
     post_commit = office_records.publish_office_records(tx, context, rows, latest_ms)
-    return publication_status.legacy_publication_status(tx, context), post_commit
+    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
 
 
 # Helpers
@@ -200,22 +186,23 @@ def _select_language(available: Collection[str], preferred: str) -> str:
     return next(language for language in (preferred, ENGLISH, *sorted(available)) if language in available)
 
 
-def _serialize_version(version: OfficeRecord, number: int, catalog: CatalogReader) -> Json:
-    fields: Mapping[str, str] = version.fields
-    return {
-        "number": number,
-        "title": fields["title"],
-        "note": fields.get("note", ""),
-        "at_ms": version.at_ms,
-        "by": version.author_id.hex(),
-        "by_name": catalog.get_member_name(version.author_id),
-        "for_members": version.collection == HANDBOOK,
-    }
+def _build_version(name: str, language: str, number: int, record: OfficeRecord, catalog: CatalogReader) -> GuideVersion:
+    return GuideVersion(
+        name=name,
+        language=language,
+        version=number,
+        title=record.fields["title"],
+        note=record.fields.get("note", ""),
+        updated_at_ms=record.at_ms,
+        author=record.author_id.hex(),
+        author_name=catalog.get_member_name(record.author_id),
+        members_only=record.collection == HANDBOOK,
+    )
 
 
 OPERATIONS = (
-    LegacyOperation("guide.list", list_guides, is_read_only=True),
-    LegacyOperation("guide.show", show_guide, is_read_only=True),
-    LegacyOperation("guide.write", write_guide),
-    LegacyOperation("guide.remove", remove_guide),
+    query(ListGuides, list_guides),
+    query(GetGuide, get_guide),
+    mutation(SetGuide, set_guide),
+    mutation(RemoveGuide, remove_guide),
 )

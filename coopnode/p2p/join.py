@@ -10,7 +10,7 @@ import asyncio
 import json
 import logging
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, Protocol, TypeVar
+from typing import Protocol, TypeVar
 
 import aiohttp
 
@@ -19,7 +19,7 @@ from coopnode.core.context import NodeContext
 from coopnode.protocol import validation
 from coopnode.protocol.encoding import encode, unpack
 from coopnode.protocol.errors import ProtocolError, RejectionReason
-from coopnode.protocol.governance import blocks, invitation, parameters, statements
+from coopnode.protocol.governance import blocks, invitation, statements
 from coopnode.protocol.governance.invitation import InvitationCode
 from coopnode.protocol.limits import MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_STATEMENT_BYTES
 from coopnode.protocol.p2p.items import ItemKind
@@ -54,13 +54,13 @@ class JoinHost(Protocol):
         """Start the services that require a co-op."""
 
 
-async def join_coop(context: NodeContext, text: str, *, associate: bool = False) -> dict[str, Any]:
+async def join_coop(context: NodeContext, text: str, *, associate: bool = False) -> None:
     """Fetch and verify the chain, then apply for membership, without voting rights if *associate*.
 
     Works without a running node; `poll_for_admission` then waits for the admitting block. Raises NodeError.
     """
     parsed_invitation = _parse_invitation(context, text)
-    return await _try_endpoints(
+    await _try_endpoints(
         parsed_invitation, lambda client, url: _join_via(context, client, url, parsed_invitation, associate=associate)
     )
 
@@ -94,7 +94,7 @@ async def restore_chain(context: NodeContext, urls: Sequence[str]) -> bool:
                     context.write(context.import_genesis, bundle, coop_id)
                 await fetch_blocks(context, client, url, _make_block_importer(context))
             except (aiohttp.ClientError, OSError, TimeoutError, NodeError, ProtocolError) as error:
-                log.info("Cannot fetch the chain from %s: %s", url, error)
+                log.info("Cannot fetch the chain from %s: %s", url, _describe_error(error))
             if context.is_member:
                 return True
     return context.membership is not None
@@ -132,12 +132,17 @@ async def _try_endpoints(
             try:
                 return await action(client, url)
             except (aiohttp.ClientError, OSError, TimeoutError, ProtocolError) as error:
-                errors.append(f"{url}: {error or type(error).__name__}")
+                errors.append(f"{url}: {_describe_error(error)}")
     details = "; ".join(errors) or "the invitation contains no address"
     raise NodeError(
         "Could not reach any member's node to join ({details}). Ask for a new invitation or try again later.",
         details=details,
     )
+
+
+def _describe_error(error: Exception) -> str:
+    """Return the reason for a failed request. Timeouts and some connection errors have no message of their own."""
+    return "the request timed out" if isinstance(error, TimeoutError) else str(error) or type(error).__name__
 
 
 async def _fetch_chain_from(
@@ -177,21 +182,12 @@ def _save_invitation(tx: Transaction, parsed_invitation: InvitationCode) -> None
 
 async def _join_via(
     context: NodeContext, client: aiohttp.ClientSession, url: str, parsed_invitation: InvitationCode, *, associate: bool
-) -> dict[str, Any]:
+) -> None:
     bundle = await _get(client, f"{url}/coop/v1/genesis")
     application = context.write(_prepare_application, context, parsed_invitation, bundle, associate=associate)
     await fetch_blocks(context, client, url, _make_block_importer(context))
     if not context.is_member:  # otherwise this is an existing member that lost its database
         await _submit_application(client, url, parsed_invitation, application)
-    membership = context.require_membership()
-    return {
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "members": len(membership.roster.members),
-        "page": membership.roster.slot,
-        "state": "member" if context.is_member else "applied",
-        "admission": parameters.get_choice_parameter(membership.roster.policy, "admission"),
-    }
 
 
 def _prepare_application(
@@ -250,7 +246,7 @@ async def poll_for_admission(host: JoinHost, client: aiohttp.ClientSession) -> N
                 if application is not None and not context.is_member:
                     await _submit_application(client, url, parsed_invitation, application)
             except (aiohttp.ClientError, OSError, TimeoutError, NodeError, ProtocolError) as error:
-                log.info("Waiting for admission: %s", error)
+                log.info("Waiting for admission: %s", _describe_error(error))
         delay_s = min(1.5 * delay_s, 10.0)
 
 
@@ -276,7 +272,7 @@ async def _submit_application(
     body = encode([parsed_invitation.statement.signed.to_bytes(), application])
     async with client.post(f"{url}/coop/v1/applications", data=body, allow_redirects=False) as response:
         if response.status >= 400:
-            raise NodeError("The application was rejected: {value}", value=await _read_problem_detail(response))
+            raise NodeError("The application was rejected: {reason}", reason=await _read_problem_detail(response))
 
 
 async def _read_problem_detail(response: aiohttp.ClientResponse) -> str:

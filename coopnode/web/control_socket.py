@@ -27,13 +27,13 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import audit
 from coopnode.governance.members import founding
+from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
 from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.notifications import scheduler
 from coopnode.node.registry import require_operation
 from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.join import join_coop
 from coopnode.p2p.sync import progress
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.p2p.sync.on_demand import OnDemandSync
@@ -80,6 +80,8 @@ class ControlServer:
             # Catalog
             # Shopping
             # Governance
+            JoinCoop: self._join_coop,
+            CreateInvitation: self._create_invitation,
             # Feeds
             # Node
         }
@@ -89,8 +91,6 @@ class ControlServer:
             "shopping_list.plan": self._plan_shopping_trip,
             "peers": self._list_peers,
             "status": self._get_status,
-            "coop.join": self._join_coop,
-            "coop.invite": self._create_invitation,
             "minutes.verify": self._verify_chain,
             "sync.begin": self._start_sync,
             "sync.show": self._get_sync_status,
@@ -264,16 +264,14 @@ class ControlServer:
             for entry, name in zip(streams, names, strict=True)
         ]
 
-    async def _join_coop(self, invitation: str, *, associate: bool = False) -> Json:
-        # Joining interleaves writes with network requests, so it runs outside the writer's batches.
-        result = await join_coop(self._node.context, invitation, associate=associate)
+    async def _join_coop(self, request: JoinCoop) -> JoinResult:
+        result = await founding.join_coop(self._node.context, request)
         await self._node.start_coop_services()
         return result
 
-    async def _create_invitation(self, **arguments: Any) -> Json:
-        arguments["endpoints"] = arguments.get("endpoints") or self._node.contact_urls or None
-        context = self._node.context
-        return await self._node.run_action(lambda tx: founding.create_invitation(tx, context, **arguments))
+    async def _create_invitation(self, request: CreateInvitation) -> CreatedInvitation:
+        request.endpoints = request.endpoints or list(self._node.contact_urls)
+        return await self._node.execute(request)
 
     async def _create_login_link(self) -> Json:
         """Create an admin login link. Access to this socket already grants full control."""
@@ -342,7 +340,7 @@ class ControlServer:
     async def _invite_tenant(self) -> Json:
         """Create an invitation for a tenant, with endpoints that still work after the tenant moves elsewhere."""
         urls = dict.fromkeys([*self._node.contact_urls, self._node.local_url])
-        return await self._create_invitation(days=1, endpoints=list(urls))
+        return msgspec.structs.asdict(await self._create_invitation(CreateInvitation(days=1, endpoints=list(urls))))
 
     async def _start_tenant(self, name: str, passphrase: str | None = None) -> Json:
         """Start a tenant's node if it is allowed to run here."""

@@ -210,7 +210,7 @@ def start_all(shops: list[ShopProcess]) -> None:
 def create_coop(shops: list[ShopProcess]) -> None:
     """Create a co-op like `create_coop_with_cli`, but over the control sockets and with concurrent joins."""
     first, *others = shops
-    first.rpc("coop.found", name="Test co-op", charter="fast")
+    first.rpc("coop.create", name="Test co-op", charter="fast")
     invitation = first.rpc("coop.invite", uses=len(others))["invitation"]
     with ThreadPoolExecutor(max(1, len(others))) as pool:
         list(pool.map(lambda shop: shop.rpc("coop.join", invitation=invitation), others))

@@ -39,7 +39,7 @@ def wait_for_same_state(shops: list[ShopProcess]) -> dict[str, Any]:
 
     def get_common_state() -> Any:
         views = [shop.rpc("coop.show") for shop in shops]
-        return len({(view["page"], view["state"]) for view in views}) == 1 and views[0]
+        return len({(view["block"], view["state_hash"]) for view in views}) == 1 and views[0]
 
     coop: dict[str, Any] = wait_until(get_common_state, "the same state on all nodes")
     return coop
@@ -90,7 +90,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
     # Neither half of an even split has a quorum of tellers. Nothing is finalized, and nothing is lost.
     names = [shop.home.name for shop in shops]
     network.partition(names[:4], names[4:], PartitionMode.BLACKHOLE)
-    before = shops[0].rpc("coop.show")["page"]
+    before = shops[0].rpc("coop.show")["block"]
     halves = [side[0].rpc("vote.propose", title=f"Side {side[0].home.name}")["id"] for side in (shops[:4], shops[4:])]
     for side, poll in zip((shops[:4], shops[4:]), halves, strict=True):
         for shop in side:
@@ -98,7 +98,7 @@ def test_governance_survives_crashes_and_partition(network: ProxyNetwork, start_
                 lambda shop=shop, poll=poll: get_proposal_state(shop, poll) == "proposed",  # type: ignore[misc]
                 "the proposal on its side",
             )
-    assert {shop.rpc("coop.show")["page"] for shop in shops} == {before}
+    assert {shop.rpc("coop.show")["block"] for shop in shops} == {before}
     network.heal()
     for poll in halves:
         wait_for_proposal_state(shops, poll, "open", "counting", "rejected", "no_quorum")

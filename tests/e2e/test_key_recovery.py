@@ -28,9 +28,9 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
         new.start()
         result = new.try_cli("key", "recover", "coopnode:", "Anna")
         assert "Stop it first" in result.stderr
-        poll = others[0].cli_json("vote", "propose", "New key for Anna", "--rekey", recovery["line"], "--closes", "5s")[
-            "id"
-        ]
+        poll = others[0].cli_json(
+            "vote", "propose", "New key for Anna", "--rekey", recovery["claim"]["text"], "--closes", "5s"
+        )["id"]
         for shop in others:
             wait_until(lambda shop=shop: get_proposal_state(shop, poll) == "open", f"the poll at {shop.home.name}")  # type: ignore[misc]
             shop.rpc("vote.cast", proposal=poll, choice="yes")

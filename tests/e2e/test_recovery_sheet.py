@@ -48,6 +48,6 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
         assert anna.rpc("status")["member"] == member
         wait_for_sync([anna, *others])
         (new_key,) = re.findall(r'class="key">([^<]+)<', next_sheet.read_text("utf-8"))
-        assert anna.rpc("key.paper", recovery=new_key)["member"] == member
+        assert anna.rpc("key.recovery_sheet", recovery_key=new_key)["member"] == member
     finally:
         anna.kill()

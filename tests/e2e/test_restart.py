@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 def set_up_catalog(shop: ShopProcess, tmp_path: Path) -> None:
     """Create a single-member co-op with searchable listings."""
-    shop.rpc("coop.found", name="Test co-op", charter="fast")
+    shop.rpc("coop.create", name="Test co-op", charter="fast")
     shop.cli("stock", "import", str(write_stock_csv(tmp_path / "stock.csv", 30)))
     wait_until(lambda: shop.get("/api/v1/listings?q=oak")["total"] == 30, "the listings to be searchable")
 

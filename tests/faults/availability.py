@@ -192,7 +192,7 @@ class SupervisedHub:
     def start(self, stock: Path) -> BuyerLoad:
         """Start the node, import stock and return a load generator for it."""
         self.shop.start()
-        self.shop.rpc("coop.found", name="Valley", charter="fast")
+        self.shop.rpc("coop.create", name="Valley", charter="fast")
         self.shop.cli("stock", "import", str(stock))
         wait_until(
             lambda: self.shop.get("/api/v1/listings?q=oak")["total"] == LISTING_COUNT, "all listings to be searchable"

@@ -19,7 +19,8 @@ from typing import Any
 from coopnode.core import keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import founding, keys
+from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RecoverKeys, TakeOverPublishing
 from coopnode.inventory import operations as inventory_operations
 from coopnode.node import backup, backup_operations
 from coopnode.protocol.catalog import head as catalog_head
@@ -32,6 +33,7 @@ from coopnode.storage import Transaction
 from tests.e2e.shop_process import ShopProcess, create_coop, start_all, wait_for_sync, wait_until
 from tests.faults.suite import GuaranteeResult, SuiteBudget
 from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, assert_chain_consistent, cast_ballots, open_poll, sync_all
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
@@ -149,9 +151,12 @@ class RestoreScenario:
         core.write(core.import_genesis, bundle, peer_context.require_membership().coop_id)
         self.net.fetch_blocks(name, other)
         result = core.write(
-            keys.recover_keys, core, member=member_id.hex(), member_names={}, recovery=self.recovery_keys[name]
+            keys.recover_keys,
+            core,
+            RecoverKeys(invitation="", member=member_id.hex(), recovery_key=self.recovery_keys[name]),
+            {},
         )
-        self.recovery_keys[name] = result["recovery"]
+        self.recovery_keys[name] = result.recovery_key
         self.net.stop(name)
         self.net.start(name)
         self.settle(name)
@@ -188,7 +193,7 @@ class RestoreScenario:
         else:
             shutil.rmtree(self.net.get_data_dir("clone").path)
         self.net.start(name)
-        self.net.run_operation(name, founding.take_over_publishing)
+        self.net.run_operation(name, rpc(TakeOverPublishing))
         self.settle(name)
         self.check_recovery(name, before)
 

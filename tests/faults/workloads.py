@@ -15,7 +15,7 @@ from PIL import Image
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.protocol.catalog import head as catalog_head
@@ -25,6 +25,7 @@ from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.storage import Transaction
 from coopnode.storage.image_store import ImageStore
 from tests.support.members import BEGIN_US, FakeClock, InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll
 from tests.unit.goal_rooms.room_environment import RoomEnvironment
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
@@ -112,7 +113,7 @@ def import_catalog(market: OrderEnvironment) -> None:
 
 def rotate_key(market: OrderEnvironment) -> None:
     """Rotate anna's key and publish with the new one."""
-    market.net.run_operation("anna", keys.rotate_keys)
+    market.net.run_operation("anna", rpc(RotateKey))
     market.net.publish_listings("anna", {"spelt": "Spelt"})
 
 

@@ -20,7 +20,7 @@ from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members import founding
+from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.inventory import operations as inventory_operations
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.connection import PeerConnection
@@ -54,6 +54,7 @@ from coopnode.protocol.p2p.session import (
 from coopnode.storage.tables.catalogs import StreamState
 from coopnode.web.app import create_runner
 from tests.support.members import create_data_dir
+from tests.support.rpc import rpc
 
 TIMEOUT_S = 30.0
 Responder = Callable[[WireMessage], WireMessage | None]
@@ -165,8 +166,8 @@ class LiveCluster:
         """Create a co-op. The first member founds it and the others join over HTTP."""
         overrides = settings or {}
         first = await self.start(names[0], **overrides.get(names[0], {}))
-        await first.run_operation(founding.create_coop, name="North", charter="fast")
-        invitation = await first.run_operation(founding.create_invitation, uses=50, endpoints=[first.node.url])
+        await first.run_operation(rpc(CreateCoop), name="North", charter="fast")
+        invitation = await first.run_operation(rpc(CreateInvitation), uses=50, endpoints=[first.node.url])
         for name in names[1:]:
             await self.join(name, invitation["invitation"], **overrides.get(name, {}))
         await wait_until(

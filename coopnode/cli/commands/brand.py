@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from typing import Any
 
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.governance.rpc_schemas import (
+    BrandLicense,
+    GrantBrandLicense,
+    ListBrands,
+    RemoveBrand,
+    RevokeBrandLicense,
+    SetBrand,
+)
 
 
 @click.group()
@@ -23,17 +30,17 @@ def brand() -> None:
 @pass_state
 def list_brands(state: CliContext, *, as_json: bool) -> None:
     """List brands and their licenses."""
-    response = state.call("brand.list")
+    result = state.execute(ListBrands())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    for entry in response["brands"]:
-        output.print_line(entry["name"])
+    for entry in result.brands:
+        output.print_line(entry.name)
         output.print_table(
-            ("licensed to", "for"), [(grant["member_name"], _format_scope(grant)) for grant in entry["licenses"]]
+            ("licensed to", "for"), [(grant.member_name, _format_scope(grant)) for grant in entry.licenses]
         )
         output.print_line()
-    if not response["brands"]:
+    if not result.brands:
         output.print_line(
             "The co-op has no brands. Stewards create them; elect one with `coopnode vote propose --elect steward`."
         )
@@ -41,15 +48,20 @@ def list_brands(state: CliContext, *, as_json: bool) -> None:
 
 @brand.command("set")
 @click.argument("name")
-@click.option("--text", help="Description of the brand.")
+@click.option("--description", help="Description of the brand.")
 @click.option("--guide", help="Name of the guide that describes the brand's requirements.")
-@click.option("--logo", "mark", help="URL of the logo shown next to products.")
+@click.option("--logo", "logo_url", help="URL of the logo shown next to products.")
 @json_option
-@with_examples("coopnode brand set 'Valley Bread' --text 'Baked here, from grain grown here' --guide valley-bread")
+@with_examples(
+    "coopnode brand set 'Valley Bread' --description 'Baked here, from grain grown here' --guide valley-bread"
+)
 @pass_state
-def set_brand(state: CliContext, /, name: str, *, as_json: bool, **fields: str | None) -> None:
+def set_brand(
+    state: CliContext, name: str, *, description: str | None, guide: str | None, logo_url: str | None, as_json: bool
+) -> None:
     """Create or update the brand NAME."""
-    _print_result(state.call_and_broadcast("brand.set", name=name, **fields), f"Saved brand '{name}'.", as_json=as_json)
+    result = state.execute_and_broadcast(SetBrand(name=name, description=description, guide=guide, logo_url=logo_url))
+    output.print_published(result, f"Saved brand '{name}'.", as_json=as_json)
 
 
 @brand.command("remove")
@@ -59,7 +71,7 @@ def set_brand(state: CliContext, /, name: str, *, as_json: bool, **fields: str |
 @pass_state
 def remove_brand(state: CliContext, name: str, *, as_json: bool) -> None:
     """Remove the brand NAME."""
-    _print_result(state.call_and_broadcast("brand.remove", brand=name), f"Removed '{name}'.", as_json=as_json)
+    output.print_published(state.execute_and_broadcast(RemoveBrand(name)), f"Removed '{name}'.", as_json=as_json)
 
 
 @brand.command("grant")
@@ -72,10 +84,22 @@ def remove_brand(state: CliContext, name: str, *, as_json: bool) -> None:
 @json_option
 @with_examples("coopnode brand grant 'Valley Bread' 'The Mill' --category 'Food > Bread' --until 2027-12-31")
 @pass_state
-def grant_brand_license(state: CliContext, /, name: str, member: str, *, as_json: bool, **fields: Any) -> None:
+def grant_brand_license(
+    state: CliContext,
+    name: str,
+    member: str,
+    *,
+    category: str,
+    tag: str,
+    skus: tuple[str, ...],
+    until: str,
+    as_json: bool,
+) -> None:
     """License the brand NAME to MEMBER."""
-    response = state.call_and_broadcast("brand.allow", brand=name, member=member, **fields)
-    _print_result(response, f"Licensed '{name}' to {member}.", as_json=as_json)
+    result = state.execute_and_broadcast(
+        GrantBrandLicense(brand=name, member=member, category=category, tag=tag, skus=skus, until=until)
+    )
+    output.print_published(result, f"Licensed '{name}' to {member}.", as_json=as_json)
 
 
 @brand.command("revoke")
@@ -86,17 +110,13 @@ def grant_brand_license(state: CliContext, /, name: str, member: str, *, as_json
 @pass_state
 def revoke_brand_license(state: CliContext, name: str, member: str, *, as_json: bool) -> None:
     """Revoke MEMBER's license for the brand NAME."""
-    response = state.call_and_broadcast("brand.forbid", brand=name, member=member)
-    _print_result(response, f"Revoked the license of {member} for '{name}'.", as_json=as_json)
+    result = state.execute_and_broadcast(RevokeBrandLicense(brand=name, member=member))
+    output.print_published(result, f"Revoked the license of {member} for '{name}'.", as_json=as_json)
 
 
-def _format_scope(grant: dict[str, Any]) -> str:
-    parts = [" > ".join(grant["category"]), grant["tag"], ", ".join(grant["skus"])]
-    if grant["until_ms"]:
-        day = datetime.fromtimestamp(grant["until_ms"] / 1_000, UTC).strftime("%Y-%m-%d")
-        parts.append(f"until {day}{' (expired)' if grant['is_over'] else ''}")
+def _format_scope(grant: BrandLicense) -> str:
+    parts = [" > ".join(grant.category), grant.tag, ", ".join(grant.skus)]
+    if grant.until_ms:
+        day = datetime.fromtimestamp(grant.until_ms / 1_000, UTC).strftime("%Y-%m-%d")
+        parts.append(f"until {day}{' (expired)' if grant.is_expired else ''}")
     return ", ".join(filter(None, parts)) or "everything"
-
-
-def _print_result(response: dict[str, Any], message: str, *, as_json: bool) -> None:
-    output.legacy_print_published(response, message, as_json=as_json)

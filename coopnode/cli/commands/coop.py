@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import click
+import msgspec
 
 from coopnode.cli import output
 from coopnode.cli.commands import members
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, GetCoop, JoinCoop
 
 CHARTERS = {
     "worker": "businesses that know each other; every member votes",
@@ -43,11 +45,11 @@ def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) ->
 
     The charter defines how decisions are made. Members can change it by vote.
     """
-    response = state.call("coop.found", name=name, charter=charter)
+    result = state.execute(CreateCoop(name=name, charter=charter))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"Created the co-op '{response['coop']}' with ID {response['coop_id']}.")
+    output.print_line(f"Created the co-op '{result.coop}' with ID {result.coop_id}.")
     output.print_line(f"Charter '{charter}': {CHARTERS[charter]}. Run `coopnode policy` for details.")
     output.print_line("Next: `coopnode run`, then `coopnode coop invite` for each business you want to invite.")
 
@@ -62,22 +64,22 @@ def create_coop(state: CliContext, name: str, charter: str, *, as_json: bool) ->
 @pass_state
 def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool) -> None:
     """Create an invitation to send to a new member."""
-    response = state.call("coop.invite", uses=uses, days=days)
+    result = state.execute(CreateInvitation(uses=uses, days=days))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
     audience = "one business" if uses == 1 else f"{uses} businesses"
     output.print_note(
-        f"Valid for {audience}, for {output.pluralize(days, 'day')}; it points to {', '.join(response['endpoints'])}."
+        f"Valid for {audience}, for {output.pluralize(days, 'day')}; it points to {', '.join(result.endpoints)}."
     )
-    if response["only_here"]:
+    if result.is_loopback_only:
         output.print_note(
             "That address only works on this machine. To invite someone elsewhere, set 'public_url' in this "
             "node's settings first."
         )
-    if response["admission"] == "vote":
+    if result.admission == "vote":
         output.print_note("This co-op admits members by vote. Run `coopnode coop applications` to list applicants.")
-    output.print_line(response["invitation"])
+    output.print_line(result.invitation)
 
 
 @coop.command("join")
@@ -88,15 +90,15 @@ def create_invitation(state: CliContext, uses: int, days: int, *, as_json: bool)
 @pass_state
 def join_coop(state: CliContext, invitation: str, *, associate: bool, as_json: bool) -> None:
     """Join a co-op using an INVITATION from a member."""
-    response = state.call("coop.join", invitation=invitation, associate=associate)
+    result = state.execute(JoinCoop(invitation, associate=associate))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"Found the co-op '{response['coop']}' with {output.pluralize(response['members'], 'member')}.")
-    if response["state"] == "member":
+    output.print_line(f"Found the co-op '{result.coop}' with {output.pluralize(result.member_count, 'member')}.")
+    if result.state == "member":
         output.print_line("This node is a member.")
     else:
-        by_vote = " The members will vote on it." if response["admission"] == "vote" else ""
+        by_vote = " The members will vote on it." if result.admission == "vote" else ""
         output.print_line(f"Application submitted.{by_vote}")
         output.print_line("Next: `coopnode run`. `coopnode status` shows when you have been admitted.")
 
@@ -107,12 +109,12 @@ def join_coop(state: CliContext, invitation: str, *, associate: bool, as_json: b
 @pass_state
 def show_coop(state: CliContext, *, as_json: bool) -> None:
     """Show the members and the sync state of their catalogs."""
-    response = state.call("coop.show")
+    result = state.execute(GetCoop())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"{response['coop']} ({response['coop_id']}), latest block {response['page']}")
-    output.print_members(response["members"])
+    output.print_line(f"{result.coop} ({result.coop_id}), latest block {result.block}")
+    output.print_members(msgspec.to_builtins(result.members))
 
 
 for command in (

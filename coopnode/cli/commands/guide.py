@@ -10,6 +10,7 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError
+from coopnode.governance.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
 
 
 @click.group()
@@ -25,23 +26,23 @@ def guide() -> None:
 @pass_state
 def list_guides(state: CliContext, language: str, *, as_json: bool) -> None:
     """List the guides."""
-    response = state.call("guide.list", language=language)
+    result = state.execute(ListGuides(language))
     if as_json:
-        output.print_json(response)
-    elif response["guides"]:
+        output.print_json(result)
+    elif result.guides:
         rows = [
             (
-                entry["name"],
-                entry["title"],
-                entry["language"],
-                entry["number"],
-                output.format_time(entry["at_ms"]),
-                entry["by_name"],
-                "members" if entry["for_members"] else "everybody",
+                entry.name,
+                entry.title,
+                entry.language,
+                entry.version,
+                output.format_time(entry.updated_at_ms),
+                entry.author_name,
+                "members" if entry.members_only else "everyone",
             )
-            for entry in response["guides"]
+            for entry in result.guides
         ]
-        output.print_table(("name", "title", "language", ">version", "updated", "by", "for"), rows)
+        output.print_table(("name", "title", "language", ">version", "updated", "author", "visible to"), rows)
     else:
         output.print_line(
             "The co-op has no guides yet. Editors write them; elect one with `coopnode vote propose --elect editor`."
@@ -51,26 +52,26 @@ def list_guides(state: CliContext, language: str, *, as_json: bool) -> None:
 @guide.command("show")
 @click.argument("name")
 @click.option("--language", default="en", show_default=True, help="Preferred language.")
-@click.option("--version", "number", type=click.IntRange(1), help="Number of an earlier version.")
+@click.option("--version", type=click.IntRange(1), help="Number of an earlier version.")
 @json_option
 @with_examples("coopnode guide show opening-a-shop", "coopnode guide show opening-a-shop --version 1")
 @pass_state
-def show_guide(state: CliContext, name: str, language: str, number: int | None, *, as_json: bool) -> None:
+def show_guide(state: CliContext, name: str, language: str, version: int | None, *, as_json: bool) -> None:
     """Show the guide NAME and its version history."""
-    response = state.call("guide.show", name=name, language=language, number=number or 0)
+    result = state.execute(GetGuide(name=name, language=language, version=version or 0))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"# {response['title']}")
+    output.print_line(f"# {result.title}")
     output.print_line()
-    output.print_line(response["text"], multiline=True)
+    output.print_line(result.text, multiline=True)
     output.print_line()
-    columns = (">version", "updated", "by", "changes")
+    columns = (">version", "updated", "author", "changes")
     output.print_table(
         columns,
         [
-            (entry["number"], output.format_time(entry["at_ms"]), entry["by_name"], entry["note"])
-            for entry in response["versions"]
+            (entry.version, output.format_time(entry.updated_at_ms), entry.author_name, entry.note)
+            for entry in result.versions
         ],
     )
 
@@ -81,11 +82,11 @@ def show_guide(state: CliContext, name: str, language: str, number: int | None, 
 @click.option("--name", default="", help="URL slug. Default: the file name.")
 @click.option("--language", default="en", show_default=True, help="Language of the text.")
 @click.option("--note", default="", help="Summary of the changes in this version.")
-@click.option("--for-members", is_flag=True, help="Hide the guide from guests.")
+@click.option("--members-only", is_flag=True, help="Hide the guide from guests.")
 @json_option
 @with_examples("coopnode guide set opening-a-shop.md --note 'new prices for boxes'")
 @pass_state
-def write_guide(
+def set_guide(
     state: CliContext,
     /,
     file: Path,
@@ -94,7 +95,7 @@ def write_guide(
     name: str,
     language: str,
     note: str,
-    for_members: bool,
+    members_only: bool,
     as_json: bool,
 ) -> None:
     """Publish FILE (- for stdin) as a new or updated guide."""
@@ -110,10 +111,10 @@ def write_guide(
     if not title:
         raise InvalidInputError("The guide needs a title. Use --title, or a first line such as '# Opening a shop'.")
     slug = name or ("" if is_stdin else file.stem)
-    response = state.call_and_broadcast(
-        "guide.write", title=title, text=text, name=slug, language=language, note=note, for_members=for_members
+    result = state.execute_and_broadcast(
+        SetGuide(title=title, text=text, name=slug, language=language, note=note, members_only=members_only)
     )
-    output.legacy_print_published(response, f"Published at /guides/{response['name']}.", as_json=as_json)
+    output.print_published(result, f"Published at /guides/{result.name}.", as_json=as_json)
 
 
 @guide.command("remove")
@@ -124,5 +125,5 @@ def write_guide(
 @pass_state
 def remove_guide(state: CliContext, name: str, language: str, *, as_json: bool) -> None:
     """Remove the guide NAME."""
-    response = state.call_and_broadcast("guide.remove", name=name, language=language)
-    output.legacy_print_published(response, f"Removed '{name}'.", as_json=as_json)
+    result = state.execute_and_broadcast(RemoveGuide(name=name, language=language))
+    output.print_published(result, f"Removed '{name}'.", as_json=as_json)

@@ -16,6 +16,7 @@ from coopnode.cli.commands.run import wait_until_unlocked
 from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.governance.members.rpc_schemas import JoinCoop
 
 if TYPE_CHECKING:
     from coopnode.node.hosting.tenants import HostedTenant, TenantRegistry
@@ -85,7 +86,7 @@ def add_tenant(
     try:
         local_client = LocalRpcClient(data_dir, key_passphrase)
         try:
-            join_result = local_client.call("coop.join", invitation=invitation, associate=associate)
+            join_result = local_client.execute(JoinCoop(invitation, associate=associate))
         finally:
             local_client.close()
         tenants.save(
@@ -101,13 +102,13 @@ def add_tenant(
         tenants.delete(seller)  # safe to discard: the recovery key has not been shown yet
         raise
     client.call("host.start", name=seller, passphrase=key_passphrase)
-    response = {**identity, "seller": seller, "state": join_result["state"], "admission": join_result["admission"]}
+    response = {**identity, "seller": seller, "state": join_result.state, "admission": join_result.admission}
     response |= _create_login_link(tenants.get(seller))
     if as_json:
         output.print_json(response)
         return
     output.print_line(f"Created a node for '{name or seller}'. Member: {identity['member']}")
-    if join_result["admission"] == "vote":
+    if join_result.admission == "vote":
         output.print_line("The members will vote on admission. See `coopnode coop applications`.")
     print_recovery_key(identity["recovery"])
     output.print_line("Give the key to the seller and do not keep a copy. Also send them this one-time login link:")

@@ -24,6 +24,7 @@ from coopnode.cli.context import (
 )
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.governance.members.rpc_schemas import RecoverySheet
 
 
 @click.command()
@@ -83,7 +84,7 @@ def init(
     check_sheet_path(sheet)
     identity = create_node(state.data_dir, key_passphrase, **settings)
     if sheet is not None:
-        write_recovery_sheet(sheet, {"name": name, "member": identity["member"], "recovery": identity["recovery"]})
+        write_recovery_sheet(sheet, RecoverySheet(name, identity["member"], identity["recovery"]))
     if as_json:
         output.print_json(identity)
         return

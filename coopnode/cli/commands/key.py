@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -12,6 +11,14 @@ from coopnode.cli.commands.init import get_new_passphrase, print_recovery_key, p
 from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
 from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pass_state, with_examples
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.governance.members.rpc_schemas import (
+    GetKey,
+    GetRecoverySheet,
+    KeyClaim,
+    RecoverKeys,
+    RotateKey,
+    SetKeyPassphrase,
+)
 
 
 @click.group()
@@ -41,15 +48,15 @@ def rotate_key(state: CliContext, *, recovery: bool, sheet: Path | None, as_json
     key_passphrase = get_key_passphrase(state.data_dir)
     recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True)) if recovery else None
     with state.open_client(key_passphrase) as client:
-        response = client.call("key.rotate", recovery=recovery_key, passphrase=key_passphrase)
-        if sheet is not None:
-            write_recovery_sheet(sheet, client.call("key.paper", recovery=response["recovery"]))
+        result = client.execute(RotateKey(recovery_key=recovery_key, passphrase=key_passphrase))
+        if sheet is not None and result.recovery_key is not None:
+            write_recovery_sheet(sheet, client.execute(GetRecoverySheet(result.recovery_key)))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
     else:
-        output.print_line(f"The new key is valid from epoch {response['epoch']}: {response['key']}")
-        if recovery:
-            print_recovery_key(response["recovery"], sheet)
+        output.print_line(f"The new key is valid from epoch {result.epoch}: {result.key}")
+        if result.recovery_key is not None:
+            print_recovery_key(result.recovery_key, sheet)
         output.print_line("Create a new backup: older ones contain the old key.")
 
 
@@ -63,10 +70,10 @@ def encrypt_keys(state: CliContext, *, as_json: bool) -> None:
     The node asks for the passphrase at every start. For a service, set COOPNODE_PASSPHRASE or COOPNODE_PASSPHRASE_FILE.
     """
     state.data_dir.check_exists()
-    before = get_key_passphrase(state.data_dir)
+    current = get_key_passphrase(state.data_dir)
     # The environment holds the current passphrase, so the new one must be prompted for.
-    new = get_new_passphrase() if before is None else prompt_new_passphrase()
-    _change_passphrase(state, before, new, as_json=as_json)
+    new = get_new_passphrase() if current is None else prompt_new_passphrase()
+    _change_passphrase(state, current, new, as_json=as_json)
 
 
 @key.command("unprotect")
@@ -81,10 +88,10 @@ def decrypt_keys(state: CliContext, *, as_json: bool) -> None:
 
 def _change_passphrase(state: CliContext, current: str | None, new: str | None, *, as_json: bool) -> None:
     with state.open_client(current) as client:
-        response = client.call("key.protect", passphrase=current, new=new)
+        result = client.execute(SetKeyPassphrase(passphrase=current, new_passphrase=new))
     if as_json:
-        output.print_json(response)
-    elif response["sealed"]:
+        output.print_json(result)
+    elif result.is_encrypted:
         output.print_line(
             "The keys are encrypted. The node cannot start without the passphrase, and it cannot be recovered."
         )
@@ -107,7 +114,7 @@ def create_recovery_sheet(state: CliContext, *, file: Path, as_json: bool) -> No
     check_sheet_path(file)
     state.data_dir.check_exists()
     recovery_key = str(click.prompt("Recovery key", hide_input=True, err=True))
-    write_recovery_sheet(file, state.call("key.paper", recovery=recovery_key))
+    write_recovery_sheet(file, state.execute(GetRecoverySheet(recovery_key)))
     if as_json:
         output.print_json({"file": str(file)})
     else:
@@ -120,20 +127,20 @@ def create_recovery_sheet(state: CliContext, *, file: Path, as_json: bool) -> No
 @pass_state
 def show_key(state: CliContext, *, as_json: bool) -> None:
     """Show whether the co-op accepts this node's key."""
-    response = state.call("key.show")
+    result = state.execute(GetKey())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"Member: {response['member']}")
-    output.print_line(f"Key: {response['key']}, valid from epoch {response['epoch']}")
-    output.print_line(KEY_STATE_MESSAGES[response["state"]])
-    if response["line"] is not None:
-        _print_rekey_instructions(response)
+    output.print_line(f"Member: {result.member}")
+    output.print_line(f"Key: {result.key}, valid from epoch {result.epoch}")
+    output.print_line(KEY_STATE_MESSAGES[result.state])
+    if result.claim is not None:
+        _print_rekey_instructions(result.claim)
 
 
 KEY_STATE_MESSAGES = {
-    "holds": "The key is valid: members accept this node's signatures.",
-    "claimed": (
+    "valid": "The key is valid: members accept this node's signatures.",
+    "pending": (
         "The members have not approved this key yet. Keep the node running; it resumes automatically after the vote."
     ),
     "contested": (
@@ -149,16 +156,16 @@ KEY_STATE_MESSAGES = {
 """Explanation of each key state."""
 
 
-def _print_rekey_instructions(response: dict[str, Any]) -> None:
+def _print_rekey_instructions(claim: KeyClaim) -> None:
     output.print_line()
     output.print_line(
         "Send this line to another member, who proposes it with `coopnode vote propose TITLE --rekey LINE`:"
     )
     output.print_line()
-    output.print_line(response["line"])
+    output.print_line(claim.text)
     output.print_line()
     output.print_line(
-        f"Its fingerprint is {response['check']}. Read it to the members over the phone so they can verify it is yours."
+        f"Its fingerprint is {claim.fingerprint}. Read it to the members over the phone so they can verify it is yours."
     )
 
 
@@ -188,19 +195,19 @@ def recover_identity(
     with state.open_client(key_passphrase) as client:
         if client.is_running:
             raise NodeError("A node is running in this data directory. Stop it first: `coopnode stop`.")
-        response = client.call(
-            "key.regain", invitation=invitation, member=member, passphrase=key_passphrase, recovery=recovery_key
+        result = client.execute(
+            RecoverKeys(invitation=invitation, member=member, passphrase=key_passphrase, recovery_key=recovery_key)
         )
     if sheet is not None:
-        write_recovery_sheet(sheet, response)
+        write_recovery_sheet(sheet, result)
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    output.print_line(f"Created new keys for '{response['name']}' ({response['member']}) of '{response['coop']}'.")
-    print_recovery_key(response["recovery"], sheet)
+    output.print_line(f"Created new keys for '{result.name}' ({result.member}) of '{result.coop}'.")
+    print_recovery_key(result.recovery_key, sheet)
     output.print_line("The recovery keys from `init` and on older sheets are no longer valid.")
-    if response["line"] is None:
+    if result.claim is None:
         output.print_line("Next: `coopnode run`. The node recovers your catalog from its peers.")
         return
-    _print_rekey_instructions(response)
+    _print_rekey_instructions(result.claim)
     output.print_line("Next: `coopnode run`. Once the vote passes, the node recovers your catalog from its peers.")

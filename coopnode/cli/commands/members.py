@@ -10,6 +10,14 @@ import click
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.governance import parsing as governance_parsing
+from coopnode.governance.members.rpc_schemas import (
+    AttestMember,
+    CallToReconvene,
+    GetCoop,
+    LeaveCoop,
+    ListApplications,
+    ReactivateMembership,
+)
 
 SHORT_ID_LENGTH = 12
 
@@ -89,28 +97,28 @@ def show_tellers(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def list_applications(state: CliContext, *, as_json: bool) -> None:
     """List pending membership applications."""
-    response = state.call("coop.applications")
+    result = state.execute(ListApplications())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    pending = response["applications"]
+    pending = result.applications
     rows = [
         (
-            entry["name"],
-            entry["member"][:SHORT_ID_LENGTH],
-            output.format_time(entry["updated_at_ms"]),
-            entry["invited_by"] or "",
-            ", ".join(entry["unmet"]),
+            entry.name,
+            entry.member[:SHORT_ID_LENGTH],
+            output.format_time(entry.updated_at_ms),
+            entry.invited_by or "",
+            ", ".join(entry.unmet_criteria),
         )
         for entry in pending
     ]
     if rows:
         output.print_table(("applicant", "id", "applied", "invited by", "missing attestations"), rows)
     output.print_line(f"{output.pluralize(len(pending), 'application')}.")
-    if pending and response["admission"] == "vote":
-        name = pending[0]["member"][:SHORT_ID_LENGTH]
+    if pending and result.admission == "vote":
+        name = pending[0].member[:SHORT_ID_LENGTH]
         output.print_line(f"Members are admitted by vote: coopnode vote propose 'Admit ...' --admit {name}")
-    if any(entry["unmet"] for entry in pending):
+    if any(entry.unmet_criteria for entry in pending):
         output.print_line("To attest: coopnode coop attest ID CRITERION --until 1y")
 
 
@@ -120,42 +128,42 @@ def list_applications(state: CliContext, *, as_json: bool) -> None:
 @click.option(
     "--until", default="1y", show_default=True, metavar="TIME", help="How long the attestation is valid; 0 revokes it."
 )
-@click.option("--why", default="", help="Supporting details, visible to everyone.")
+@click.option("--reason", default="", help="Supporting details, visible to everyone.")
 @json_option
 @with_examples("coopnode coop attest 'Mill Street Bakery' local --until 1y")
 @pass_state
-def attest_member(state: CliContext, member: str, criterion: str, until: str, why: str, *, as_json: bool) -> None:
+def attest_member(state: CliContext, member: str, criterion: str, until: str, reason: str, *, as_json: bool) -> None:
     """Attest that a member or applicant meets a CRITERION.
 
     `coopnode policy` lists the criteria.
     """
     duration_ms = governance_parsing.parse_duration(until)
     until_ms = int(time.time() * 1_000) + duration_ms if duration_ms else 0
-    response = state.call_and_broadcast("coop.vouch", member=member, criterion=criterion, until_ms=until_ms, why=why)
+    result = state.execute_and_broadcast(
+        AttestMember(member=member, criterion=criterion, until_ms=until_ms, reason=reason)
+    )
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
     elif until_ms:
-        output.print_line(
-            f"Attested for {response['name']} until {output.format_time(until_ms)}: {response['question']}"
-        )
+        output.print_line(f"Attested for {result.name} until {output.format_time(until_ms)}: {result.question}")
     else:
-        output.print_line(f"Revoked your attestation for {response['name']}: {response['question']}")
+        output.print_line(f"Revoked your attestation for {result.name}: {result.question}")
 
 
 @click.command("leave")
-@click.option("--why", default="", help="Your reason, visible to everyone.")
+@click.option("--reason", default="", help="Your reason, visible to everyone.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
-@with_examples("coopnode coop leave --why 'We close the shop'")
+@with_examples("coopnode coop leave --reason 'We close the shop'")
 @pass_state
-def leave_coop(state: CliContext, why: str, *, yes: bool, as_json: bool) -> None:
+def leave_coop(state: CliContext, reason: str, *, yes: bool, as_json: bool) -> None:
     """Leave the co-op. Rejoining requires a vote."""
-    name = state.call("coop.show")["coop"]
+    name = state.execute(GetCoop()).coop
     if not yes:
         click.confirm(f"Leave '{name}'? Rejoining requires a vote", abort=True, err=True)
-    response = state.call_and_broadcast("coop.leave", why=why)
+    result = state.execute_and_broadcast(LeaveCoop(reason))
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
     output.print_line(f"You will leave '{name}' with the next block. Keep the node running until then.")
 
@@ -166,9 +174,9 @@ def leave_coop(state: CliContext, why: str, *, yes: bool, as_json: bool) -> None
 @pass_state
 def reactivate_membership(state: CliContext, *, as_json: bool) -> None:
     """Reactivate your dormant membership."""
-    response = state.call_and_broadcast("coop.wake")
+    result = state.execute_and_broadcast(ReactivateMembership())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
     output.print_line("You can vote again from the next block.")
 
@@ -190,13 +198,13 @@ def reconvene(state: CliContext, *, yes: bool, as_json: bool) -> None:
             abort=True,
             err=True,
         )
-    response = state.call_and_broadcast("coop.reconvene")
+    result = state.execute_and_broadcast(CallToReconvene())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
     from coopnode.governance.labels import format_duration
 
-    calls, needed, wait = response["calls"], response["needed"], format_duration(response["wait_ms"])
+    calls, needed, wait = result.calls, result.required_calls, format_duration(result.grace_period_ms)
     output.print_line(
         f"{output.pluralize(calls, 'member')} of the {needed:,} required {'calls' if calls == 1 else 'call'} for it."
     )

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
 
 import click
 
 from coopnode.common.errors import InvalidInputError
+from coopnode.governance.members.rpc_schemas import RecoverySheet
 
 sheet_option = click.option(
     "--sheet", type=click.Path(path_type=Path, dir_okay=False), help="Write the new recovery key to a printable file."
@@ -22,14 +22,13 @@ def check_sheet_path(file: Path | None) -> None:
         raise InvalidInputError("{file} already exists or its directory is missing. Choose another path.", file=file)
 
 
-def write_recovery_sheet(file: Path, details: dict[str, Any]) -> None:
-    """Write a recovery sheet. `details` holds the recovery key and identifies the member."""
+def write_recovery_sheet(file: Path, sheet: RecoverySheet) -> None:
+    """Write a recovery sheet."""
     from coopnode.common.environment import Environment
     from coopnode.governance.members.recovery_sheet import render_recovery_sheet
 
-    details = {name: details[name] for name in ("name", "member", "recovery", "coop", "coop_id") if name in details}
     now = datetime.fromtimestamp(Environment().now_ms() // 1_000, UTC)
-    html = render_recovery_sheet(day=f"{now:%Y-%m-%d}", **details)
+    html = render_recovery_sheet(sheet, f"{now:%Y-%m-%d}")
     with os.fdopen(
         os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "w", encoding="utf-8"
     ) as stream:

@@ -6,10 +6,12 @@ from typing import Any
 
 import click
 
+from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.cli import output
 from coopnode.cli.commands import status_watch
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import NodeError
+from coopnode.governance.members.rpc_schemas import ForcePublish, TakeOverPublishing
 
 MEMBERSHIP_LABELS = {None: "not admitted yet", "left": "left", "expelled": "expelled", "dormant": "dormant member"}
 
@@ -116,7 +118,9 @@ def takeover(state: CliContext, *, as_json: bool) -> None:
 
     Stop the other node that uses these keys first, or both will halt again.
     """
-    _print_publish_result(state.call("takeover"), "This node is publishing for the member again.", as_json=as_json)
+    _print_publish_result(
+        state.execute(TakeOverPublishing()), "This node is publishing for the member again.", as_json=as_json
+    )
 
 
 @click.command()
@@ -141,23 +145,23 @@ def notify(state: CliContext, *, as_json: bool) -> None:
 
 
 @click.command()
-@click.option("--anyway", is_flag=True, required=True, help="Confirm the override.")
+@click.option("--force", is_flag=True, required=True, help="Confirm the override.")
 @json_option
-@with_examples("coopnode publish --anyway")
+@with_examples("coopnode publish --force")
 @pass_state
-def publish(state: CliContext, *, anyway: bool, as_json: bool) -> None:
+def publish(state: CliContext, *, force: bool, as_json: bool) -> None:
     """Publish pending changes without waiting for peers.
 
     After a restore, other nodes may hold a newer version of your catalog. This node cannot detect that until enough of
     them respond.
     """
-    _print_publish_result(state.call("publish.override"), "Published without waiting for more peers.", as_json=as_json)
+    _print_publish_result(state.execute(ForcePublish()), "Published without waiting for more peers.", as_json=as_json)
 
 
-def _print_publish_result(response: dict[str, Any], message: str, *, as_json: bool) -> None:
+def _print_publish_result(result: PublishResult, message: str, *, as_json: bool) -> None:
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    if response["publishing"] == "ready":
+    if result.publication.state == "ready":
         output.print_line(message)
-    output.legacy_print_publishing_status(response)
+    output.print_publication_status(result.publication)

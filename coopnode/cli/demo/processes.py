@@ -18,6 +18,7 @@ from coopnode.cli.demo.shops import DemoShop
 from coopnode.cli.rpc_client import RpcClient, SocketRpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+from coopnode.common.rpc import ResultT, RpcRequest
 
 STOP_TIMEOUT_S = 10
 _RESPONSE_TIMEOUT_S = 10
@@ -68,6 +69,13 @@ class DemoNode:
                 f"The node of '{self.shop.name}' has exited. Last line of {self._log_path}: "
                 f"{self._read_last_log_line()}"
             )
+
+    def execute(self, request: RpcRequest[ResultT]) -> ResultT:
+        """Run an RPC operation as the shop's operator."""
+        client = self.get_client()
+        if client is None:
+            raise DemoFailedError(f"The node of '{self.shop.name}' is not responding.")
+        return client.execute(request)
 
     def call(self, name: str, /, **arguments: Any) -> dict[str, Any]:
         """Call an RPC operation as the shop's operator."""

@@ -28,6 +28,7 @@ from coopnode.client import (
     SellerOrderInput,
 )
 from coopnode.governance.labels import format_percent
+from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, JoinCoop
 from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
 from coopnode.shopping.schemas import ListOfferSchema
 
@@ -101,10 +102,10 @@ class DemoScenario:
     def _create_coop(self) -> None:
         with self._timed_step("co-op created, four joined with one invitation"):
             first, *others = self.nodes
-            first.call("coop.found", name=COOP_NAME, charter="fast")
-            invitation = first.call("coop.invite", uses=len(others))["invitation"]
+            first.execute(CreateCoop(COOP_NAME, charter="fast"))
+            invitation = first.execute(CreateInvitation(uses=len(others))).invitation
             for node in others:
-                node.call("coop.join", invitation=invitation)
+                node.execute(JoinCoop(invitation))
             member_ids = {node.member for node in self.nodes}
             self._wait_for_all_nodes(
                 "rosters with all members", lambda node: set(self._get_state_roots(node)) == member_ids

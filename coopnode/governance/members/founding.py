@@ -2,16 +2,33 @@
 
 from __future__ import annotations
 
+import msgspec
+
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.errors import InvalidInputError
 from coopnode.common.schemas import Json
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import LegacyOperation, mutation, query
 from coopnode.governance.alerts import get_alerts, get_term_end_warning
+from coopnode.governance.members.rpc_schemas import (
+    CoopView,
+    CreateCoop,
+    CreatedCoop,
+    CreatedInvitation,
+    CreateInvitation,
+    ForcePublish,
+    GetCoop,
+    JoinCoop,
+    JoinResult,
+    TakeOverPublishing,
+)
 from coopnode.governance.views import GovernanceView
+from coopnode.p2p import join
 from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.governance.state import DORMANT
@@ -20,60 +37,61 @@ from coopnode.storage import Transaction
 MAX_INVITATION_DAYS = 366
 
 
-def create_coop(
-    tx: Transaction, context: NodeContext, *, name: str, charter: str = "worker"
-) -> tuple[Json, PostCommit]:
+def create_coop(tx: Transaction, context: NodeContext, request: CreateCoop) -> tuple[CreatedCoop, PostCommit]:
     """Create a co-op with this member as its founder."""
-    template = CHARTER_PRESETS.get(charter)
-    if template is None:
+    preset = CHARTER_PRESETS.get(request.charter)
+    if preset is None:
         raise InvalidInputError(
-            "Unknown charter '{charter}'. Choose one of: {charter_presets}.",
-            charter=charter,
-            charter_presets=", ".join(CHARTER_PRESETS),
+            "Unknown charter '{charter}'. Choose one of: {choices}.",
+            charter=request.charter,
+            choices=", ".join(CHARTER_PRESETS),
         )
-    post_commit = context.create_coop(tx, name, template)
+    post_commit = context.create_coop(tx, request.name, preset)
     membership = context.require_membership()
     post_commit.roster_changed = True
-    return {
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "member": context.member_id.hex(),
-    }, post_commit
+    return CreatedCoop(membership.roster.name, membership.coop_id.hex(), context.member_id.hex()), post_commit
 
 
 def create_invitation(
-    tx: Transaction, context: NodeContext, *, uses: int = 1, days: int = 14, endpoints: list[str] | None = None
-) -> tuple[Json, PostCommit]:
+    tx: Transaction, context: NodeContext, request: CreateInvitation
+) -> tuple[CreatedInvitation, PostCommit]:
     """Create an invitation."""
-    if not 1 <= days <= MAX_INVITATION_DAYS:
+    if not 1 <= request.days <= MAX_INVITATION_DAYS:
         raise InvalidInputError("An invitation must be valid for 1 to {limit} days.", limit=MAX_INVITATION_DAYS)
-    if not 1 <= uses <= 100:
+    if not 1 <= request.uses <= 100:
         raise InvalidInputError("An invitation must allow 1 to 100 uses.")
-    urls = endpoints or get_own_endpoints(context)
-    text, post_commit = context.create_invitation(tx, uses, days, urls)
+    urls = request.endpoints or get_own_endpoints(context)
+    text, post_commit = context.create_invitation(tx, request.uses, request.days, urls)
     is_loopback_only = all(classify_url(url) is AddressKind.LOOPBACK for url in urls)
     admission = parameters.get_choice_parameter(context.require_membership().roster.policy, "admission")
-    return {
-        "invitation": text,
-        "uses": uses,
-        "days": days,
-        "endpoints": urls,
-        "admission": admission,
-        "only_here": is_loopback_only,
-    }, post_commit
+    return CreatedInvitation(text, request.uses, request.days, urls, admission, is_loopback_only), post_commit
 
 
-def show_coop(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+async def join_coop(context: NodeContext, request: JoinCoop) -> JoinResult:
+    """Apply for membership. Interleaves writes with network requests, so it cannot run in one transaction."""
+    await join.join_coop(context, request.invitation, associate=request.associate)
+    membership = context.require_membership()
+    return JoinResult(
+        coop=membership.roster.name,
+        coop_id=membership.coop_id.hex(),
+        member_count=len(membership.roster.members),
+        block=membership.roster.slot,
+        state="member" if context.is_member else "applied",
+        admission=parameters.get_choice_parameter(membership.roster.policy, "admission"),
+    )
+
+
+def get_coop(tx: Transaction, context: NodeContext, request: GetCoop) -> CoopView:
     """Return the co-op's identity, policy and members."""
     membership = context.require_membership()
-    return {
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "page": membership.roster.slot,
-        "state": membership.roster.state_hash.hex(),
-        "policy": dict(membership.roster.policy),
-        "members": CatalogReader(tx, context).list_members(),
-    }, PostCommit()
+    return CoopView(
+        coop=membership.roster.name,
+        coop_id=membership.coop_id.hex(),
+        block=membership.roster.slot,
+        state_hash=membership.roster.state_hash.hex(),
+        policy=dict(membership.roster.policy),
+        members=msgspec.convert(CatalogReader(tx, context).list_members(), list[MemberSchema]),
+    )
 
 
 def show_status(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
@@ -125,21 +143,23 @@ def _membership_notes(context: NodeContext) -> list[str]:
     return [*([dormant_note] if is_dormant else []), *([] if term_note is None else [term_note])]
 
 
-def override_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> tuple[PublishResult, PostCommit]:
     """Publish even though too few members have responded."""
     context.require_membership()
     context.publisher.force_ready(tx, context.membership)
     post_commit = context.process_pending(tx)
-    return publication_status.legacy_publication_status(tx, context), post_commit
+    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
 
 
-def take_over_publishing(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def take_over_publishing(
+    tx: Transaction, context: NodeContext, request: TakeOverPublishing
+) -> tuple[PublishResult, PostCommit]:
     """Make this node the member's active publisher."""
     context.require_membership()
     context.publisher.take_over(tx, context.membership)
     post_commit = context.process_pending(tx)
     post_commit.heads.extend(context.publisher.recovery_targets.values())
-    return publication_status.legacy_publication_status(tx, context), post_commit
+    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
 
 
 def get_own_endpoints(context: NodeContext) -> list[str]:
@@ -161,10 +181,10 @@ def get_own_endpoints(context: NodeContext) -> list[str]:
 
 
 OPERATIONS = (
-    LegacyOperation("coop.found", create_coop),
-    LegacyOperation("coop.invite", create_invitation),
-    LegacyOperation("coop.show", show_coop, is_read_only=True),
+    mutation(CreateCoop, create_coop),
+    mutation(CreateInvitation, create_invitation),
+    query(GetCoop, get_coop),
     LegacyOperation("status", show_status, is_read_only=True),
-    LegacyOperation("publish.override", override_publishing),
-    LegacyOperation("takeover", take_over_publishing),
+    mutation(ForcePublish, force_publish),
+    mutation(TakeOverPublishing, take_over_publishing),
 )

@@ -6,24 +6,36 @@ from dataclasses import replace
 
 from coopnode.catalog import member_names as catalog_member_names
 from coopnode.common.errors import NodeError, NotFoundError
-from coopnode.common.schemas import Json
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import mutation, query
 from coopnode.governance import labels as governance_labels
+from coopnode.governance.members.rpc_schemas import (
+    GetKey,
+    GetRecoverySheet,
+    KeyClaim,
+    KeyEncryption,
+    KeyState,
+    KeyStatus,
+    RecoveredIdentity,
+    RecoverKeys,
+    RecoverySheet,
+    RotatedKey,
+    RotateKey,
+    SetKeyPassphrase,
+)
 from coopnode.protocol.crypto import identity
 from coopnode.protocol.crypto.identity import IdentityStatement, MemberIdentity
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.storage import Transaction
 
 
-def rotate_keys(
-    tx: Transaction, context: NodeContext, *, recovery: str | None = None, passphrase: str | None = None
-) -> tuple[Json, PostCommit]:
+def rotate_keys(tx: Transaction, context: NodeContext, request: RotateKey) -> tuple[RotatedKey, PostCommit]:
     """Rotate the signing key. With the recovery key, also replace the rotation and recovery keys."""
-    seed = None if recovery is None else keystore.parse_recovery_key(recovery)
+    passphrase = request.passphrase
+    seed = None if request.recovery_key is None else keystore.parse_recovery_key(request.recovery_key)
     next_seed = None if seed is None else context.env.random_bytes(32)
     is_encrypted = keystore.is_encrypted(context.data_dir.keys)
     if is_encrypted:
@@ -37,41 +49,40 @@ def rotate_keys(
         len(current_keys.identity_log) > len(context.keys.identity_log)
         and context.publisher.phase is PublisherPhase.HALTED
     ):
-        context.publisher.take_over(
-            tx, context.membership
-        )  # publishing was halted because this node had the outdated key
+        # Publishing was halted because this node had the outdated key.
+        context.publisher.take_over(tx, context.membership)
     post_commit = context.rotate_key(tx, new_keys)
-    return {
-        "epoch": new_keys.identity.current.epoch,
-        "key": new_keys.identity.current.key.hex(),
-        "recovery": None if next_seed is None else keystore.format_recovery_key(next_seed),
-    }, post_commit
+    current = new_keys.identity.current
+    recovery_key = None if next_seed is None else keystore.format_recovery_key(next_seed)
+    return RotatedKey(current.epoch, current.key.hex(), recovery_key), post_commit
 
 
 def set_key_passphrase(
-    tx: Transaction, context: NodeContext, *, passphrase: str | None = None, new: str | None = None
-) -> tuple[Json, PostCommit]:
-    """Encrypt the key file with the passphrase `new`, or decrypt it if None. `passphrase` is the current one."""
+    tx: Transaction, context: NodeContext, request: SetKeyPassphrase
+) -> tuple[KeyEncryption, PostCommit]:
+    """Encrypt or decrypt the key file."""
     path = context.data_dir.keys
-    keystore.save_keys(path, keystore.load_keys(path, passphrase), new, context.env.random_bytes)
-    return {"sealed": new is not None}, PostCommit()
+    keystore.save_keys(
+        path, keystore.load_keys(path, request.passphrase), request.new_passphrase, context.env.random_bytes
+    )
+    return KeyEncryption(is_encrypted=request.new_passphrase is not None), PostCommit()
 
 
-def verify_recovery_key(tx: Transaction, context: NodeContext, *, recovery: str) -> tuple[Json, PostCommit]:
+def get_recovery_sheet(tx: Transaction, context: NodeContext, request: GetRecoverySheet) -> RecoverySheet:
     """Verify a recovery key and return the member it belongs to. Raises NodeError if it is not current."""
-    if not keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(recovery)):
+    if not keystore.is_current_recovery_key(context.keys, keystore.parse_recovery_key(request.recovery_key)):
         raise NodeError(
             "This is not the member's current recovery key. It belongs to another member or has been replaced. "
             "Use the most recent recovery sheet."
         )
     membership = context.membership
-    return {
-        "name": context.config.name,
-        "member": context.member_id.hex(),
-        "coop": "" if membership is None else membership.roster.name,
-        "coop_id": "" if membership is None else membership.coop_id.hex(),
-        "recovery": recovery,
-    }, PostCommit()
+    return RecoverySheet(
+        name=context.config.name,
+        member=context.member_id.hex(),
+        recovery_key=request.recovery_key,
+        coop="" if membership is None else membership.roster.name,
+        coop_id="" if membership is None else membership.coop_id.hex(),
+    )
 
 
 def _next_key_epoch(epoch: int) -> int:
@@ -105,33 +116,26 @@ def _get_rotation_base(context: NodeContext, *, is_recovery: bool) -> keystore.M
     return replace(context.keys, identity_log=replicated_log)
 
 
-def show_key(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
-    """Return whether the co-op accepts this node's key, and the claim text if a vote is needed.
-
-    `state` is `holds` (valid), `claimed` (awaiting a vote), `contested` (conflicting rotation) or `replaced`.
-    """
+def get_key(tx: Transaction, context: NodeContext, request: GetKey) -> KeyStatus:
+    """Return whether the co-op accepts this node's key, and a claim if a vote is needed."""
     identity, current = _get_replicated_identity(context), context.keys.identity.current
-    state, claim, own_statement = "holds", None, None
+    state: KeyState = "valid"
+    claim = own_statement = None
     if identity is not None and context.require_membership().roster.members.get(context.member_id) is not None:
         own_statement = _find_successor_statement(context)
         if context.publisher.is_awaiting_key_vote(context.require_membership()):
-            state = "claimed" if own_statement is not None else "replaced"
+            state = "pending" if own_statement is not None else "replaced"
         elif identity.is_frozen:
             state = "contested"
         elif identity.current.key != current.key:
             state = "replaced"
-    if state in ("claimed", "contested") and own_statement is not None:
-        claim = keystore.format_claim(own_statement.signed.to_bytes())
-    return {
-        "member": context.member_id.hex(),
-        "key": current.key.hex(),
-        "epoch": current.epoch,
-        "state": state,
-        "line": claim,
-        "check": None
-        if claim is None or own_statement is None
-        else governance_labels.format_key_fingerprint(own_statement.signed.to_bytes()),
-    }, PostCommit()
+    if state in ("pending", "contested") and own_statement is not None:
+        claim = _build_claim(own_statement.signed.to_bytes())
+    return KeyStatus(context.member_id.hex(), current.key.hex(), current.epoch, state, claim)
+
+
+def _build_claim(statement: bytes) -> KeyClaim:
+    return KeyClaim(keystore.format_claim(statement), governance_labels.format_key_fingerprint(statement))
 
 
 def _get_replicated_identity(context: NodeContext) -> MemberIdentity | None:
@@ -147,23 +151,17 @@ def _find_successor_statement(context: NodeContext) -> IdentityStatement | None:
 
 
 def recover_keys(
-    tx: Transaction,
-    context: NodeContext,
-    *,
-    member: str,
-    member_names: dict[bytes, str],
-    passphrase: str | None = None,
-    recovery: str | None = None,
-) -> Json:
-    """Create new keys in this data directory for a `member` (name or ID) who has lost their node.
+    tx: Transaction, context: NodeContext, request: RecoverKeys, member_names: dict[bytes, str]
+) -> RecoveredIdentity:
+    """Create new keys in this data directory for a member who has lost their node. The chain must be fetched first.
 
-    With the `recovery` key they are valid immediately; otherwise the members must vote. The directory then belongs to
+    With the recovery key they are valid immediately; otherwise the members must vote. The directory then belongs to
     that member and must be reopened. Raises NotFoundError, InvalidInputError or NodeError.
     """
     membership = context.require_membership()
     members = membership.roster.members
     member_id = catalog_member_names.resolve_member(
-        member,
+        request.member,
         [(candidate, member_names.get(candidate, candidate.hex())) for candidate in members],
         "coopnode coop roster",
     )
@@ -173,11 +171,12 @@ def recover_keys(
         raise NotFoundError("{name} is no longer a member of the co-op. Join as a new member.", name=name)
     assert identity is not None, "the chain includes the identity of every member on the roster"
     if keystore.is_encrypted(context.data_dir.keys):
+        passphrase = request.passphrase
         keystore.load_keys(context.data_dir.keys, passphrase)
     else:
         passphrase = None
     epoch = _next_key_epoch(max(entry.epoch, identity.current.epoch))
-    if recovery is None:
+    if request.recovery_key is None:
         keys, recovery_seed = keystore.generate_claim_keys(
             _statement_chain(identity, entry.identity_id), epoch, context.env.random_bytes
         )
@@ -188,20 +187,19 @@ def recover_keys(
             keystore.MemberKeys(b"", b"", replicated_log, entry.identity_id),
             epoch,
             context.env.random_bytes,
-            keystore.parse_recovery_key(recovery),
+            keystore.parse_recovery_key(request.recovery_key),
             recovery_seed,
         )
     context.consensus.suspend_voting(tx)  # the lost node may have signed blocks that are unknown here
     keystore.save_keys(context.data_dir.keys, keys, passphrase, context.env.random_bytes)
-    return {
-        "coop": membership.roster.name,
-        "coop_id": membership.coop_id.hex(),
-        "member": member_id.hex(),
-        "name": name,
-        "line": keystore.format_claim(keys.identity_log[-1]) if recovery is None else None,
-        "check": governance_labels.format_key_fingerprint(keys.identity_log[-1]) if recovery is None else None,
-        "recovery": keystore.format_recovery_key(recovery_seed),
-    }
+    return RecoveredIdentity(
+        name=name,
+        member=member_id.hex(),
+        recovery_key=keystore.format_recovery_key(recovery_seed),
+        coop=membership.roster.name,
+        coop_id=membership.coop_id.hex(),
+        claim=_build_claim(keys.identity_log[-1]) if request.recovery_key is None else None,
+    )
 
 
 def _statement_chain(identity: MemberIdentity, last_id: bytes) -> list[IdentityStatement]:
@@ -214,8 +212,8 @@ def _statement_chain(identity: MemberIdentity, last_id: bytes) -> list[IdentityS
 
 
 OPERATIONS = (
-    LegacyOperation("key.rotate", rotate_keys),
-    LegacyOperation("key.protect", set_key_passphrase),
-    LegacyOperation("key.paper", verify_recovery_key, is_read_only=True),
-    LegacyOperation("key.show", show_key, is_read_only=True),
+    mutation(RotateKey, rotate_keys),
+    mutation(SetKeyPassphrase, set_key_passphrase),
+    query(GetRecoverySheet, get_recovery_sheet),
+    query(GetKey, get_key),
 )

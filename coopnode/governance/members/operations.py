@@ -5,13 +5,26 @@ from __future__ import annotations
 from coopnode.catalog.member_names import MemberNames
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NotFoundError
+from coopnode.common.i18n import Message
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation
+from coopnode.core.rpc import LegacyOperation, mutation, query
 from coopnode.governance import audit, minutes, parameter_history, proposal_builder
 from coopnode.governance import service as governance_service
 from coopnode.governance.labels import PhraseRenderer
+from coopnode.governance.members.rpc_schemas import (
+    ApplicationList,
+    AttestationView,
+    AttestMember,
+    CallToReconvene,
+    LeaveCoop,
+    ListApplications,
+    MembershipApplication,
+    MembershipChange,
+    ReactivateMembership,
+    ReconveneStatus,
+)
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import block_validation, parameters, statements
 from coopnode.protocol.governance.statements import RECONVENE
@@ -47,32 +60,31 @@ def show_tellers(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommi
     return GovernanceView(tx, context).get_tellers(), PostCommit()
 
 
-def list_applications(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def list_applications(tx: Transaction, context: NodeContext, request: ListApplications) -> ApplicationList:
     """Return the pending membership applications and their unmet criteria."""
     state = context.require_membership().roster
     names = MemberNames(CatalogReader(tx, context), state)
     now_ms = context.env.now_ms()
-    results = []
+    applications = []
     for application in proposal_builder.get_pending_applications(tx):
         invitation = tx.gossip_items.get_by_slot(ItemKind.STATEMENT, application.fields["invitation"])
         inviter = None if invitation is None else statements.decode_statement(invitation).member_id
         criteria = (
             parameters.get_criteria(state.policy) if parameters.get_int_parameter(state.policy, "attesters") else {}
         )
-        results.append(
-            {
-                "member": application.member_id.hex(),
-                "name": application.fields["name"],
-                "updated_at_ms": application.revision // 1_000,
-                "associate": bool(application.fields.get("associate")),
-                "invited_by": None if inviter is None else names.get_name(inviter),
-                "unmet": [name for name in criteria if not state.meets_criterion(application.member_id, name, now_ms)],
-            }
+        applications.append(
+            MembershipApplication(
+                member=application.member_id.hex(),
+                name=application.fields["name"],
+                updated_at_ms=application.revision // 1_000,
+                is_associate=bool(application.fields.get("associate")),
+                invited_by=None if inviter is None else names.get_name(inviter),
+                unmet_criteria=[
+                    name for name in criteria if not state.meets_criterion(application.member_id, name, now_ms)
+                ],
+            )
         )
-    return {
-        "admission": parameters.get_choice_parameter(state.policy, "admission"),
-        "applications": results,
-    }, PostCommit()
+    return ApplicationList(parameters.get_choice_parameter(state.policy, "admission"), applications)
 
 
 # Minutes
@@ -114,71 +126,66 @@ def verify_minutes(tx: Transaction, context: NodeContext) -> tuple[Json, PostCom
 # Member statements
 
 
-def attest_member(
-    tx: Transaction, context: NodeContext, *, member: str, criterion: str, until_ms: int, why: str = ""
-) -> tuple[Json, PostCommit]:
-    """Attest that a member or applicant meets a membership criterion. An `until_ms` of 0 revokes it."""
-    criteria = parameters.get_criteria(context.require_membership().roster.policy)
+def attest_member(tx: Transaction, context: NodeContext, request: AttestMember) -> tuple[AttestationView, PostCommit]:
+    """Attest that a member or applicant meets a membership criterion."""
+    criteria, criterion = parameters.get_criteria(context.require_membership().roster.policy), request.criterion
     if criterion not in criteria:
-        criterion_names = ", ".join(criteria) or "none"
         raise InvalidInputError(
-            "Unknown criterion '{criterion}'. Adopted criteria: {criterion_names}.",
+            "Unknown criterion '{criterion}'. Adopted criteria: {criteria}.",
             criterion=criterion,
-            criterion_names=criterion_names,
+            criteria=", ".join(criteria) or Message("none"),
         )
-    subject_id = proposal_builder.resolve_member_or_applicant(tx, context, member)
+    subject_id = proposal_builder.resolve_member_or_applicant(tx, context, request.member)
     if subject_id == context.member_id:
         raise InvalidInputError("You cannot attest for yourself. Ask another member.")
-    post_commit = governance_service.attest_member(tx, context, subject_id, criterion, until_ms, why)
+    post_commit = governance_service.attest_member(tx, context, subject_id, criterion, request.until_ms, request.reason)
     post_commit.merge(context.process_pending(tx))
     name = proposal_builder.get_display_name(tx, context, subject_id)
-    return {
-        "member": subject_id.hex(),
-        "name": name,
-        "criterion": criterion,
-        "question": criteria[criterion],
-        "until_ms": until_ms,
-    }, post_commit
+    return AttestationView(subject_id.hex(), name, criterion, criteria[criterion], request.until_ms), post_commit
 
 
-def leave_coop(tx: Transaction, context: NodeContext, *, why: str = "") -> tuple[Json, PostCommit]:
+def leave_coop(tx: Transaction, context: NodeContext, request: LeaveCoop) -> tuple[MembershipChange, PostCommit]:
     """Leave the co-op."""
     name = context.require_membership().roster.name
-    post_commit = governance_service.leave_coop(tx, context, why)
+    post_commit = governance_service.leave_coop(tx, context, request.reason)
     post_commit.merge(context.process_pending(tx))
-    return {"coop": name}, post_commit
+    return MembershipChange(name), post_commit
 
 
-def reactivate_membership(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def reactivate_membership(
+    tx: Transaction, context: NodeContext, request: ReactivateMembership
+) -> tuple[MembershipChange, PostCommit]:
     """Reactivate this dormant member."""
     post_commit = governance_service.reactivate_membership(tx, context)
     post_commit.merge(context.process_pending(tx))
-    return {}, post_commit
+    return MembershipChange(context.require_membership().roster.name), post_commit
 
 
-def call_reconvene(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
+def call_to_reconvene(
+    tx: Transaction, context: NodeContext, request: CallToReconvene
+) -> tuple[ReconveneStatus, PostCommit]:
     """Call on the members to continue without the current tellers."""
     post_commit = governance_service.call_to_reconvene(tx, context)
     post_commit.merge(context.process_pending(tx))
     state = context.require_membership().roster
     calls = (statements.decode_statement(item.data) for item in tx.gossip_items.list_by_topic(RECONVENE.encode()))
     callers = {call.member_id for call in calls if call.fields["parent"] == state.block_id}
-    return {
-        "calls": len(callers),
-        "needed": block_validation.reconvene_quorum_size(len(state.active)),
-        "wait_ms": parameters.get_int_parameter(state.policy, "reconvene_ms"),
-    }, post_commit
+    return ReconveneStatus(
+        calls=len(callers),
+        required_calls=block_validation.reconvene_quorum_size(len(state.active)),
+        grace_period_ms=parameters.get_int_parameter(state.policy, "reconvene_ms"),
+    ), post_commit
 
 
 OPERATIONS = (
     LegacyOperation("coop.policy", show_policy, is_read_only=True),
     LegacyOperation("coop.roster", show_roster, is_read_only=True),
     LegacyOperation("coop.tellers", show_tellers, is_read_only=True),
-    LegacyOperation("coop.applications", list_applications, is_read_only=True),
+    query(ListApplications, list_applications),
     LegacyOperation("minutes.read", read_minutes, is_read_only=True),
     LegacyOperation("minutes.verify", verify_minutes, is_read_only=True),
-    LegacyOperation("coop.vouch", attest_member),
-    LegacyOperation("coop.leave", leave_coop),
-    LegacyOperation("coop.wake", reactivate_membership),
-    LegacyOperation("coop.reconvene", call_reconvene),
+    mutation(AttestMember, attest_member),
+    mutation(LeaveCoop, leave_coop),
+    mutation(ReactivateMembership, reactivate_membership),
+    mutation(CallToReconvene, call_to_reconvene),
 )

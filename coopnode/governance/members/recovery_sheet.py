@@ -10,6 +10,8 @@ from html import escape
 
 import segno
 
+from coopnode.governance.members.rpc_schemas import RecoverySheet
+
 _TEMPLATE = """<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -32,7 +34,7 @@ code {{ font-size: 10.5pt }}
 <dl>
 <dt>Member</dt><dd>{name}<br><code>{member}</code></dd>
 <dt>Co-op</dt><dd>{coop}</dd>
-<dt>Printed</dt><dd>{day}. Creating a new recovery key invalidates this one.</dd>
+<dt>Printed</dt><dd>{date}. Creating a new recovery key invalidates this one.</dd>
 </dl>
 <h2>Keep this sheet safe</h2>
 <p>Anyone who has this sheet can take over your membership. Store it securely, away from the machine.</p>
@@ -53,10 +55,15 @@ This revokes the copied keys.</p>
 """
 
 
-def render_recovery_sheet(*, name: str, member: str, recovery: str, day: str, coop: str = "", coop_id: str = "") -> str:
+def render_recovery_sheet(sheet: RecoverySheet, date: str) -> str:
     """Render the sheet as HTML. Without a co-op, it has a blank line to fill in by hand."""
-    code = segno.make_qr(recovery, error="q").svg_inline(scale=4, border=4, omitsize=True, light="#fff")
-    coop_html = f"{escape(coop)}<br><code>{escape(coop_id)}</code>" if coop else "_" * 40
+    code = segno.make_qr(sheet.recovery_key, error="q").svg_inline(scale=4, border=4, omitsize=True, light="#fff")
+    coop_html = f"{escape(sheet.coop)}<br><code>{escape(sheet.coop_id)}</code>" if sheet.coop else "_" * 40
     return _TEMPLATE.format(
-        name=escape(name), member=escape(member), key=escape(recovery), code=code, coop=coop_html, day=escape(day)
+        name=escape(sheet.name),
+        member=escape(sheet.member),
+        key=escape(sheet.recovery_key),
+        code=code,
+        coop=coop_html,
+        date=escape(date),
     )

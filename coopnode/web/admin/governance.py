@@ -15,6 +15,7 @@ from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import ballot_status
 from coopnode.governance import parsing as governance_parsing
+from coopnode.governance.members.rpc_schemas import ListApplications
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.governance import effects
@@ -56,7 +57,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         return await render(request, {"kind": request.query.get("kind", "")}, "")
 
     async def render(request: web.Request, form: Form, error_message: str) -> web.StreamResponse:
-        applications = (await admin.run_operation("coop.applications"))["applications"]
+        applications = (await admin.node.execute(ListApplications())).applications
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
             governance = GovernanceView(tx, admin.node.context, catalog)
@@ -78,7 +79,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def submit_proposal(request: web.Request, form: Form) -> web.StreamResponse:
         """Submit a proposal."""
-        applications = (await admin.run_operation("coop.applications"))["applications"]
+        applications = (await admin.node.execute(ListApplications())).applications
 
         def get_proposal_form(tx: Transaction) -> ProposalForm:
             context = admin.node.context

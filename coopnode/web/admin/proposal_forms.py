@@ -17,6 +17,7 @@ from coopnode.common.i18n import _
 from coopnode.common.money import parse_price
 from coopnode.common.schemas import Json
 from coopnode.governance import parsing as governance_parsing
+from coopnode.governance.members.rpc_schemas import MembershipApplication
 from coopnode.governance.views import GovernanceView
 from coopnode.protocol.governance import charter
 from coopnode.protocol.governance.parameters import CRITERION_PREFIX
@@ -65,7 +66,7 @@ class ProposalForms:
     """The proposal forms available in the co-op's current state."""
 
     governance: GovernanceView
-    applications: Iterable[Json]
+    applications: Iterable[MembershipApplication]
     can_appeal: bool
 
     def list_available(self) -> list[ProposalForm]:
@@ -232,7 +233,7 @@ class ProposalForms:
     # Membership
 
     def _admission_form(self) -> ProposalForm:
-        applicants = tuple((application["member"], application["name"]) for application in self.applications)
+        applicants = tuple((application.member, application.name) for application in self.applications)
         return ProposalForm(
             "admit",
             _("Admit a member"),

@@ -26,7 +26,6 @@ from coopnode.common.images import (
 )
 from coopnode.core.rpc import parse_member_id
 from coopnode.governance import brands, guides
-from coopnode.governance.guide_markup import get_image_name
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.image_fetcher import ImageFetcher
 from coopnode.sales.storefronts import views as storefront_views
@@ -103,7 +102,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
         brand = all_brands.get(request.match_info["name"])
         if brand is None or not brand.logo_url or not node.context.config.images:
             raise NotFoundError(NOT_FOUND_MESSAGE)
-        max_age_s = YEAR_S if request.query.get("v") == get_image_name(brand.logo_url) else HOUR_S
+        max_age_s = YEAR_S if request.query.get("v") == brand.logo_version else HOUR_S
         return _image_response(await get_resized(b"", brand.logo_url, THUMBNAIL_SIZE_PX), max_age_s)
 
     async def get_resized(member_id: bytes, source: str, size_px: int) -> bytes:
@@ -147,7 +146,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> Iterator[we
     yield web.get("/image/{member}/{sku:.*}", get_listing_image)
     yield web.get("/shop/{member}/{name}/logo", get_storefront_logo)
     yield web.get("/guides/{name}/image/{image}", get_guide_image)
-    yield web.get("/brands/{name}/mark", get_brand_logo)
+    yield web.get("/brands/{name}/logo", get_brand_logo)
 
 
 def _image_response(data: bytes, max_age_s: int) -> web.Response:

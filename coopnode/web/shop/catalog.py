@@ -176,7 +176,7 @@ def create_routes(node: NodeRuntime, catalog_cache: CatalogCache) -> list[web.Ro
                 "others": alternatives,
                 "sellers": sellers,
                 "via": "" if via is None else str(via),
-                "label": brands.get_listing_brand(tx, node.context, catalog, listing),
+                "coop_brand": brands.get_listing_brand(tx, node.context, catalog, listing),
             }
 
         return await render_page(node, catalog_cache, request, "shop/listing.html", build, cacheable=forwarded is None)

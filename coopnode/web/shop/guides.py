@@ -34,7 +34,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
                 "guides": guides.list_guide_summaries(
                     tx, node.context, catalog, i18n.get_locale(), include_private=is_member
                 ),
-                "brands": brands.serialize_brands(tx, node.context, catalog),
+                "brands": brands.build_brand_views(tx, node.context, catalog),
                 "is_editor": is_member and guides.is_editor(tx, node.context),
                 "is_light": node.context.scope.replica is ReplicaMode.LIGHT,
             }
@@ -48,10 +48,10 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> list[web.RouteDef]:
         version = catalog.parse_int_param(request, "version", 0, 0, MAX_VERSION)
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            guide = guides.get_guide(tx, node.context, catalog, name, language, version, include_private=is_member)
+            guide = guides.load_guide(tx, node.context, catalog, name, language, version, include_private=is_member)
             return {
-                "one": guide,
-                "blocks": guide_markup.parse_markup(guide["text"]),
+                "guide": guide,
+                "blocks": guide_markup.parse_markup(guide.text),
                 "image_name": guide_markup.get_image_name,
                 "is_editor": is_member and guides.is_editor(tx, node.context),
             }

@@ -62,11 +62,11 @@ def test_admission_by_vote_with_attestations(net: InMemoryCoop, members: dict[st
         "coop", "attest", anna.run_json("status")["member"], "local"
     )
     assert "Adopted criteria: local" in anna.run_failing("coop", "attest", "dora", "fresh")
-    confirmation = bert.run_ok("coop", "attest", "dora", "local", "--why", "I know the place")
+    confirmation = bert.run_ok("coop", "attest", "dora", "local", "--reason", "I know the place")
     assert confirmation.startswith("Attested for dora until ")
     assert confirmation.endswith(": Is it near?\n")
     advance_time(net, 2)
-    assert anna.run_json("coop", "applications")["applications"][0]["unmet"] == []
+    assert anna.run_json("coop", "applications")["applications"][0]["unmet_criteria"] == []
     poll = anna.run_ok("vote", "propose", "Admit Dora", "--admit", "dora", "--closes", "3s").splitlines()[-1]
     advance_time(net, 1)
     for member in members.values():
@@ -84,7 +84,7 @@ def test_member_leaves_coop(net: InMemoryCoop, members: dict[str, NetworkCliRunn
     assert bert.invoke("coop", "leave", stdin="n\n").exit_code == 1
     advance_time(net, 2)
     assert "3 members" in anna.run_ok("coop", "roster")
-    assert "with the next block" in bert.run_ok("coop", "leave", "--yes", "--why", "We close")
+    assert "with the next block" in bert.run_ok("coop", "leave", "--yes", "--reason", "We close")
     advance_time(net, 2)
     assert anna.run_ok("coop", "roster").endswith(
         "2 members, 2 eligible to vote.\n1 former member: `coopnode coop roster --all`.\n"

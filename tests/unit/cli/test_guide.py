@@ -38,7 +38,7 @@ def test_guide_is_written_from_a_file(member: NodeCli, all_offices: None) -> Non
     assert "# Our boxes\n\nTake three.\n" in output
     assert "first" in output
     assert "Take two." in member.invoke("guide", "show", "our-boxes", "--version", "1").stdout
-    assert [guide["number"] for guide in member.run_json("guide", "list")["guides"]] == [2]
+    assert [guide["version"] for guide in member.run_json("guide", "list")["guides"]] == [2]
     assert "The guide needs a title" in member.run_failing("guide", "set", member.write_file("Take two."))
     (member.work_dir / "bad").write_bytes(b"\xff\xfe")
     assert "not valid UTF-8" in member.run_failing("guide", "set", str(member.work_dir / "bad"))
@@ -48,7 +48,7 @@ def test_guide_is_written_from_a_file(member: NodeCli, all_offices: None) -> Non
 
 def test_steward_grants_and_revokes_brand_license(member: NodeCli, all_offices: None) -> None:
     assert "The co-op has no brand" in member.invoke("brand", "list").stdout
-    assert member.invoke("brand", "set", "Valley Bread", "--text", "Baked here").exit_code == 0
+    assert member.invoke("brand", "set", "Valley Bread", "--description", "Baked here").exit_code == 0
     terms = ("--category", "Food > Bread", "--until", "2999-12-31")
     assert member.invoke("brand", "grant", "Valley Bread", "Mill", *terms).exit_code == 0
     output = member.invoke("brand", "list").stdout

@@ -16,7 +16,7 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_valid_key_needs_no_recovery(member: NodeCli) -> None:
     status = member.run_json("key", "show")
-    assert (status["state"], status["line"], status["check"]) == ("holds", None, None)
+    assert (status["state"], status["claim"]) == ("valid", None)
     assert "The key is valid" in member.invoke("key", "show").stdout
 
 
@@ -26,7 +26,7 @@ def test_recovery_rejects_existing_member_and_bad_invitation(member: NodeCli, tm
     fresh = NodeCli(tmp_path / "fresh").init_node(coop=False)
     assert "invalid or incomplete" in fresh.run_failing("key", "recover", invitation[:-9], "Mill")
     assert "Could not reach any member's node" in fresh.run_failing("key", "recover", invitation, "Mill")
-    assert fresh.run_json("key", "show")["state"] == "holds"
+    assert fresh.run_json("key", "show")["state"] == "valid"
 
 
 def test_invalid_key_claim_and_election_options_are_rejected(member: NodeCli) -> None:

@@ -12,10 +12,11 @@ from click.testing import CliRunner, Result
 from coopnode.cli import main
 from coopnode.cli.commands import verify
 from coopnode.core.consensus import state_proofs
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.protocol.goal_rooms import testimonial as room_testimonial
 from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record as record_of
 from tests.unit.goal_rooms.testimonial_builders import sign_testimonial
@@ -112,7 +113,7 @@ def test_testimonial_proof(coop_net: InMemoryCoop) -> None:
     (proved,) = json.loads(of_guest.stdout)["proved"]
     assert proved["text"].startswith(f"A guest of member {bert} about")
     assert (proved["name"], proved["is_guest"]) == (f"{coop_net['anna'].member_id.hex()}/{proved['name'][-16:]}", True)
-    coop_net.run_operation("bert", member_operations.leave_coop)
+    coop_net.run_operation("bert", rpc(LeaveCoop))
     advance_time(coop_net, 30)
     assert (
         f"{bert} is no longer in the co-op: left."

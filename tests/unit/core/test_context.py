@@ -7,9 +7,10 @@ import errno
 import pytest
 
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.storage import StorageUnavailableError, Transaction
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 
 
 def test_five_members_converge_on_the_same_catalogs(net: InMemoryCoop) -> None:
@@ -32,7 +33,7 @@ def test_failed_key_rotation_keeps_the_old_key(net: InMemoryCoop) -> None:
     core = net["anna"].context
 
     def rotate_and_fail(tables: Transaction) -> None:
-        keys.rotate_keys(tables, core)
+        rpc(RotateKey)(tables, core)
         raise OSError(errno.ENOSPC, "no")
 
     with pytest.raises(StorageUnavailableError):

@@ -9,13 +9,14 @@ import pytest
 from coopnode.core import keystore, membership
 from coopnode.core.ingest.pipeline import get_object_id
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.protocol.governance import block_validation, blocks
 from coopnode.protocol.governance.blocks import FinalityCertificate
 from coopnode.protocol.governance.state import CoopState
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop, MemberNode
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, run_poll
 
 THREE = ("anna", "bert", "carl")
@@ -27,7 +28,7 @@ def test_teller_can_propose_block_with_own_key_rotation(net: InMemoryCoop) -> No
     for _ in THREE:
         state = net["anna"].context.require_membership().roster
         leader = next(name for name in THREE if net[name].member_id == state.get_leader(state.slot + 1))
-        net.run_operation(leader, keys.rotate_keys)
+        net.run_operation(leader, rpc(RotateKey))
         net.clock.tick()
         net.run_checks()
         data = net["anna"].context.database.read(lambda tables: tables.blocks.list_after(0, 99))[-1]

@@ -14,13 +14,14 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import founding, keys
+from coopnode.governance.members.rpc_schemas import ForcePublish, RotateKey, TakeOverPublishing
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import ZERO_HASH, StreamVersion
 from coopnode.protocol.limits import EPOCHS_PER_KEY, MAX_CLOCK_SKEW_MS, MAX_DELTA_OPS
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import StorageError, Transaction
 from tests.support.members import FakeClock, InMemoryCoop, get_head_versions, sign_head
+from tests.support.rpc import rpc
 
 
 @pytest.fixture
@@ -81,7 +82,7 @@ def test_publishing_waits_for_peers_after_start(trio: InMemoryCoop) -> None:
 def test_operator_can_override_waiting_for_peers(trio: InMemoryCoop) -> None:
     restart(trio, "anna")
     trio.publish_listings("anna", {"flour": "second"})
-    trio.run_operation("anna", founding.override_publishing)
+    trio.run_operation("anna", rpc(ForcePublish))
     assert trio["anna"].phase is PublisherPhase.READY
     assert trio["cora"].get_titles(trio["anna"]) == {"flour": "second"}
 
@@ -349,7 +350,7 @@ def test_operator_can_abandon_unavailable_state(trio: InMemoryCoop) -> None:
     )
     anna.ingest(ItemKind.HEAD, lost.signed.to_bytes())
     assert anna.phase is PublisherPhase.BEHIND
-    trio.run_operation("anna", founding.override_publishing)
+    trio.run_operation("anna", rpc(ForcePublish))
     assert (anna.phase, anna.version.epoch) == (PublisherPhase.READY, 1)
     assert trio["bert"].get_titles(anna) == {"flour": "first"}
 
@@ -381,7 +382,7 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     restart(trio, "copy")
     assert trio["copy"].phase is PublisherPhase.HALTED, "the halt survives a restart"
     trio.offline.add("anna")
-    trio.run_operation("copy", founding.take_over_publishing)
+    trio.run_operation("copy", rpc(TakeOverPublishing))
     trio.connect("copy")
     head = trio["copy"].own_head
     assert head is not None
@@ -416,7 +417,7 @@ def test_edits_stay_pending_while_halted(trio: InMemoryCoop) -> None:
     trio.connect("anna")
     assert trio["anna"].phase is PublisherPhase.HALTED
     assert trio["anna"].get_titles() == {"flour": "first"}
-    trio.run_operation("anna", founding.take_over_publishing)
+    trio.run_operation("anna", rpc(TakeOverPublishing))
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "first", "rye": "waits"}
     assert trio["anna"].version.epoch == 1
 
@@ -435,7 +436,7 @@ def test_replayed_own_head_is_not_a_duplicate_node(trio: InMemoryCoop) -> None:
 
 
 def test_key_rotation_starts_new_epoch_on_all_nodes(trio: InMemoryCoop) -> None:
-    result = trio.run_operation("anna", keys.rotate_keys)
+    result = trio.run_operation("anna", rpc(RotateKey))
     assert result["epoch"] == trio["anna"].version.epoch == EPOCHS_PER_KEY
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "first"}
     trio.publish_listings("anna", {"flour": "with the new key"})
@@ -453,7 +454,7 @@ def test_crash_after_writing_key_file_does_not_lock_member_out(trio: InMemoryCoo
     shutil.copy2(database, trio.path / "before.db")
     trio.start("anna")
     trio.connect("anna")
-    trio.run_operation("anna", keys.rotate_keys)
+    trio.run_operation("anna", rpc(RotateKey))
     trio.stop("anna")
     mark = high_water_mark.load_mark(trio.get_data_dir("anna").high_water)
     shutil.copy2(trio.path / "before.db", database)

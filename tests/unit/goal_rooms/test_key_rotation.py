@@ -8,7 +8,8 @@ import pytest
 
 from coopnode.goal_rooms import key_rotation
 from coopnode.goal_rooms import service as room_service
-from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RotateKey
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 from tests.unit.goal_rooms.room_environment import RoomEnvironment
 from tests.unit.goal_rooms.test_handlers import get_chat, get_tips, send_entries, sign_raw_entry
@@ -28,7 +29,7 @@ def test_entry_signed_with_rotated_key_is_rejected(room_env: RoomEnvironment) ->
     room_env.perform("solar", room, "say", {"text": "I wrote this myself"})
     room_env.converge()
     assert get_announced_epochs(room_env, "bakery", room, "solar") == [], "the key has not been rotated yet"
-    room_env.net.run_operation("solar", keys.rotate_keys)
+    room_env.net.run_operation("solar", rpc(RotateKey))
     advance_time(room_env.net)
     room_env.converge()
     assert get_announced_epochs(room_env, "bakery", room, "solar") == [1]
@@ -47,7 +48,7 @@ def test_rotation_announcement_is_delayed_in_a_new_room(
     """After data loss, the node's own entries come back from peers and would be invalid if they arrived after the
     announcement.
     """
-    room_env.net.run_operation("solar", keys.rotate_keys)
+    room_env.net.run_operation("solar", rpc(RotateKey))
     advance_time(room_env.net)
     room = room_env.open_room("bakery", "solar")
     room_env.converge(11)
@@ -56,7 +57,7 @@ def test_rotation_announcement_is_delayed_in_a_new_room(
     assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1
     monkeypatch.setattr(key_rotation, "_checked_rooms", {})
     monkeypatch.setattr(room_service, "MAX_MEMBER_ENTRIES", 0)
-    room_env.net.run_operation("solar", keys.rotate_keys)
+    room_env.net.run_operation("solar", rpc(RotateKey))
     advance_time(room_env.net)
     room_env.converge()
     assert len(get_announced_epochs(room_env, "bakery", room, "solar")) == 1, (

@@ -15,8 +15,7 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.goal_rooms import operations as room_operations
 from coopnode.goal_rooms import service as room_service
 from coopnode.goal_rooms import testimonial_operations, testimonials
-from coopnode.governance.members import keys
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import LeaveCoop, RotateKey
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import TESTIMONIAL
@@ -27,6 +26,7 @@ from coopnode.protocol.goal_rooms.testimonial import SignedTestimonial
 from coopnode.protocol.messaging.messages import make_party_id
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 from tests.unit.goal_rooms.room_environment import GOAL, RoomEnvironment, create_environment
 from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
@@ -246,14 +246,14 @@ def test_testimonial_survives_buyers_key_rotation_and_departure(room_env: RoomEn
     net = room_env.net
     testimonial = sign_testimonial(net, "bakery", "solar")
     publish_raw_records(net, "solar", make_testimonial_record(testimonial))
-    net.run_operation("bakery", keys.rotate_keys)
+    net.run_operation("bakery", rpc(RotateKey))
     advance_time(net)
     (current,) = read_testimonials(net, "heat", "solar")
     assert (current["key"], current["buyer_status"]) == (testimonial.key.decode(), "active")
     later = sign_testimonial(net, "bakery", "solar", text="With a new key, as if it were the old one")
     publish_raw_records(net, "solar", make_testimonial_record(later))
     assert [item["key"] for item in read_testimonials(net, "heat", "solar")] == [testimonial.key.decode()]
-    net.run_operation("bakery", member_operations.leave_coop)
+    net.run_operation("bakery", rpc(LeaveCoop))
     advance_time(net, 30)
     (current,) = read_testimonials(net, "heat", "solar")
     assert (current["key"], current["buyer_status"]) == (testimonial.key.decode(), "left")
@@ -267,7 +267,7 @@ def test_former_members_testimonials_are_hidden(room_env: RoomEnvironment) -> No
     assert (
         core.database.read(testimonials.find_testimonial, core, net["solar"].member_id, testimonial.key) == testimonial
     )
-    net.run_operation("solar", member_operations.leave_coop)
+    net.run_operation("solar", rpc(LeaveCoop))
     advance_time(net, 30)
     assert read_testimonials(net, "heat", "solar") == []
     assert core.database.read(testimonials.find_testimonial, core, net["solar"].member_id, testimonial.key) is None

@@ -11,10 +11,11 @@ import pytest
 
 from coopnode.governance import audit
 from coopnode.governance.audit import AuditReport
-from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.protocol.governance import tally
 from coopnode.protocol.governance.tally import BallotChoice, CountResult, PollQuestion, count_choices
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, open_poll, run_poll
 
 THREE = ("anna", "bert", "carl")
@@ -82,7 +83,7 @@ def test_audit_handles_key_rotations(three_members: InMemoryCoop) -> None:
     for name in THREE:
         poll = open_poll(three_members)
         cast_ballots(three_members, poll, **YES)
-        three_members.run_operation(name, keys.rotate_keys)
+        three_members.run_operation(name, rpc(RotateKey))
         cast_ballots(three_members, poll, **{name: "no"})
         advance_time(three_members)
     report = run_audit(three_members)

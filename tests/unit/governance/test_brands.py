@@ -9,8 +9,10 @@ import pytest
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.governance import brands
+from coopnode.governance.rpc_schemas import GrantBrandLicense, ListBrands, RemoveBrand, RevokeBrandLicense, SetBrand
 from coopnode.inventory import operations as inventory_operations
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 
 LOAF = {"title": "Loaf", "brand": "valley bread", "category": ["Food", "Bread"]}
 
@@ -23,76 +25,74 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
         offices: Any = shop.context.require_membership().roster.offices
         offices["steward"] = ((net["anna"].member_id, 2**50),)
     net.run_operation("bert", inventory_operations.add_listing, sku="loaf", listing=LOAF)
-    net.run_operation("anna", brands.set_brand, name="Valley Bread", text="Baked here.")
+    net.run_operation("anna", rpc(SetBrand), name="Valley Bread", description="Baked here.")
     return net
 
 
-def get_mark_visibility(net: InMemoryCoop) -> list[bool]:
-    """Return whether each node shows the brand mark on bert's loaf."""
+def get_logo_visibility(net: InMemoryCoop) -> list[bool]:
+    """Return whether each node shows the brand logo on bert's loaf."""
 
-    def is_mark_shown(name: str) -> bool:
+    def is_logo_shown(name: str) -> bool:
         core = net[name].context
 
         def read(tables: Any) -> Any:
             shelf = CatalogReader(tables, core)
             return brands.get_listing_brand(tables, core, shelf, shelf.get_listing(net["bert"].member_id, "loaf") or {})
 
-        return bool(core.database.read(read)["is_licensed"])
+        return bool(core.database.read(read).is_licensed)
 
-    return [is_mark_shown(name) for name in net.get_online_names()]
+    return [is_logo_shown(name) for name in net.get_online_names()]
 
 
 def grant_license(net: InMemoryCoop, **arguments: Any) -> None:
     net.clock.tick()
     net.run_operation(
-        "anna", brands.grant_brand_license, brand="Valley Bread", member=net["bert"].member_id.hex(), **arguments
+        "anna", rpc(GrantBrandLicense), brand="Valley Bread", member=net["bert"].member_id.hex(), **arguments
     )
 
 
-def test_mark_is_shown_while_license_is_valid(coop: InMemoryCoop) -> None:
-    assert get_mark_visibility(coop) == [False] * 3
+def test_logo_is_shown_while_license_is_valid(coop: InMemoryCoop) -> None:
+    assert get_logo_visibility(coop) == [False] * 3
     grant_license(coop)
-    assert get_mark_visibility(coop) == [True] * 3
-    coop.run_operation("anna", brands.revoke_brand_license, brand="valley bread", member=coop["bert"].member_id.hex())
-    assert get_mark_visibility(coop) == [False] * 3
+    assert get_logo_visibility(coop) == [True] * 3
+    coop.run_operation("anna", rpc(RevokeBrandLicense), brand="valley bread", member=coop["bert"].member_id.hex())
+    assert get_logo_visibility(coop) == [False] * 3
     with pytest.raises(NotFoundError, match="no license"):
-        coop.run_operation(
-            "anna", brands.revoke_brand_license, brand="valley bread", member=coop["bert"].member_id.hex()
-        )
+        coop.run_operation("anna", rpc(RevokeBrandLicense), brand="valley bread", member=coop["bert"].member_id.hex())
 
 
 def test_license_expires_and_is_limited_to_its_category(coop: InMemoryCoop) -> None:
     grant_license(coop, category="Tools")
-    assert get_mark_visibility(coop) == [False] * 3
+    assert get_logo_visibility(coop) == [False] * 3
     grant_license(coop, category="Food > Bread", until="2027-01-16")  # The test clock starts one day earlier.
-    assert get_mark_visibility(coop) == [True] * 3
+    assert get_logo_visibility(coop) == [True] * 3
     coop.clock.tick(2 * 24 * 60)
-    assert get_mark_visibility(coop) == [False] * 3
+    assert get_logo_visibility(coop) == [False] * 3
 
 
 def test_removing_brand_removes_its_licenses(coop: InMemoryCoop) -> None:
     grant_license(coop)
-    coop.run_operation("anna", brands.set_brand, name="Valley Bread", mark="https://valley.example/mark.png")
-    (brand,) = coop.run_operation("cara", brands.list_brands)["brands"]
-    assert (brand["text"], brand["mark"]) == ("Baked here.", "https://valley.example/mark.png")
+    coop.run_operation("anna", rpc(SetBrand), name="Valley Bread", logo_url="https://valley.example/mark.png")
+    (brand,) = coop.run_operation("cara", rpc(ListBrands))["brands"]
+    assert (brand["description"], brand["logo_url"]) == ("Baked here.", "https://valley.example/mark.png")
     assert [grant["member"] for grant in brand["licenses"]] == [coop["bert"].member_id.hex()]
-    coop.run_operation("anna", brands.remove_brand, brand="Valley Bread")
-    assert coop.run_operation("cara", brands.list_brands)["brands"] == []
+    coop.run_operation("anna", rpc(RemoveBrand), brand="Valley Bread")
+    assert coop.run_operation("cara", rpc(ListBrands))["brands"] == []
 
 
 def test_only_stewards_can_manage_brands(coop: InMemoryCoop) -> None:
     for run, arguments in (
-        (brands.set_brand, {"name": "Mine"}),
-        (brands.remove_brand, {"brand": "Valley Bread"}),
-        (brands.grant_brand_license, {"brand": "Valley Bread", "member": "bert"}),
-        (brands.revoke_brand_license, {"brand": "Valley Bread", "member": "bert"}),
+        (rpc(SetBrand), {"name": "Mine"}),
+        (rpc(RemoveBrand), {"brand": "Valley Bread"}),
+        (rpc(GrantBrandLicense), {"brand": "Valley Bread", "member": "bert"}),
+        (rpc(RevokeBrandLicense), {"brand": "Valley Bread", "member": "bert"}),
     ):
         action: Any = run
         with pytest.raises(NodeError, match="Only a steward"):
             coop.run_operation("bert", action, **arguments)
 
 
-@pytest.mark.parametrize("arguments", [{"name": "!"}, {"name": "x" * 41}, {"name": "Mine", "mark": "javascript:x"}])
+@pytest.mark.parametrize("arguments", [{"name": "!"}, {"name": "x" * 41}, {"name": "Mine", "logo_url": "javascript:x"}])
 def test_invalid_brand_is_rejected(coop: InMemoryCoop, arguments: dict[str, str]) -> None:
     with pytest.raises(InvalidInputError):
-        coop.run_operation("anna", brands.set_brand, **arguments)
+        coop.run_operation("anna", rpc(SetBrand), **arguments)

@@ -10,7 +10,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import countersignatures
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.protocol.catalog import countersignatures as catalog_countersignatures
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_COPIES
@@ -19,6 +19,7 @@ from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION
 from coopnode.storage import Transaction
 from coopnode.treasury import operations as treasury_operations
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
 
 FIVE = ("anna", "bert", "cara", "dora", "emil")
@@ -117,7 +118,7 @@ def test_former_treasurer_cannot_add_or_remove_entries(coop: InMemoryCoop) -> No
 
 
 def test_new_member_sees_entries_of_departed_treasurer(coop: InMemoryCoop) -> None:
-    coop.run_operation("cara", member_operations.leave_coop)
+    coop.run_operation("cara", rpc(LeaveCoop))
     advance_time(coop)
     coop.stop("cara")
     run_countersigning(coop)
@@ -189,7 +190,7 @@ def test_two_members_cannot_fabricate_an_entry(coop: InMemoryCoop) -> None:
 
 def test_entry_cannot_be_fabricated_after_treasurer_leaves(coop: InMemoryCoop) -> None:
     fabricate_entry(coop, "bert")
-    coop.run_operation("cara", member_operations.leave_coop)
+    coop.run_operation("cara", rpc(LeaveCoop))
     advance_time(coop)
     coop.stop("cara")
     run_countersigning(coop)

@@ -12,12 +12,14 @@ from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance import guides, offices
 from coopnode.governance.countersignatures import countersign_ended_terms
+from coopnode.governance.rpc_schemas import GetGuide, ListGuides, RemoveGuide, SetGuide
 from coopnode.protocol.catalog import office_records
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED
 from coopnode.protocol.catalog.office_records import GUIDE
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import run_poll
 
 ELECT_EDITOR: dict[str, Any] = {"what": "elect", "office": "editor", "candidates": ["anna"], "term_ms": 30 * DAY_MS}
@@ -39,28 +41,26 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
 
 def write_guide(net: InMemoryCoop, by: str, text: str, /, **fields: Any) -> Any:
     net.clock.tick()
-    return net.run_operation(by, guides.write_guide, **{"title": "Opening a shop", "text": text, **fields})
+    return net.run_operation(by, rpc(SetGuide), **{"title": "Opening a shop", "text": text, **fields})
 
 
 def read_guide_texts(net: InMemoryCoop, name: str = "opening-a-shop", **options: Any) -> list[str]:
     """Return the guide's text on each node."""
-    return [
-        net.run_operation(member, guides.show_guide, name=name, **options)["text"] for member in net.get_online_names()
-    ]
+    return [net.run_operation(member, rpc(GetGuide), name=name, **options)["text"] for member in net.get_online_names()]
 
 
 def test_nodes_show_latest_version_and_keep_history(coop: InMemoryCoop) -> None:
     write_guide(coop, "anna", "First.")
     write_guide(coop, "bert", "Second.", note="more boxes")
     assert read_guide_texts(coop) == ["Second."] * 3
-    assert read_guide_texts(coop, number=1) == ["First."] * 3
-    guide = coop.run_operation("cara", guides.show_guide, name="opening-a-shop")
-    assert [(version["number"], version["by"], version["note"]) for version in guide["versions"]] == [
+    assert read_guide_texts(coop, version=1) == ["First."] * 3
+    guide = coop.run_operation("cara", rpc(GetGuide), name="opening-a-shop")
+    assert [(version["version"], version["author"], version["note"]) for version in guide["versions"]] == [
         (2, coop["bert"].member_id.hex(), "more boxes"),
         (1, coop["anna"].member_id.hex(), ""),
     ]
     with pytest.raises(NotFoundError, match="This version of the guide does not exist"):
-        coop.run_operation("cara", guides.show_guide, name="opening-a-shop", number=3)
+        coop.run_operation("cara", rpc(GetGuide), name="opening-a-shop", version=3)
 
 
 def test_only_editors_can_write(coop: InMemoryCoop) -> None:
@@ -69,7 +69,7 @@ def test_only_editors_can_write(coop: InMemoryCoop) -> None:
     appoint_editors(coop, "cara")
     write_guide(coop, "cara", "Mine.")
     with pytest.raises(NodeError, match="Only an editor"):
-        coop.run_operation("anna", guides.remove_guide, name="opening-a-shop")
+        coop.run_operation("anna", rpc(RemoveGuide), name="opening-a-shop")
 
 
 def test_guide_has_translations(coop: InMemoryCoop) -> None:
@@ -77,16 +77,16 @@ def test_guide_has_translations(coop: InMemoryCoop) -> None:
     write_guide(coop, "bert", "Hallo.", title="Einen Laden öffnen", name="opening-a-shop", language="DE")
     assert read_guide_texts(coop, language="de") == ["Hallo."] * 3
     assert read_guide_texts(coop, language="fr") == ["Hello."] * 3
-    assert [guide["title"] for guide in coop.run_operation("cara", guides.list_guides, language="de")["guides"]] == [
+    assert [guide["title"] for guide in coop.run_operation("cara", rpc(ListGuides), language="de")["guides"]] == [
         "Einen Laden öffnen"
     ]
-    coop.run_operation("anna", guides.remove_guide, name="opening-a-shop", language="en")
+    coop.run_operation("anna", rpc(RemoveGuide), name="opening-a-shop", language="en")
     assert read_guide_texts(coop) == ["Hallo."] * 3
 
 
 def test_members_only_version_is_hidden_from_guests(coop: InMemoryCoop) -> None:
     write_guide(coop, "anna", "For all.")
-    write_guide(coop, "anna", "Our prices.", for_members=True)
+    write_guide(coop, "anna", "Our prices.", members_only=True)
     core = coop["cara"].context
     public = core.database.read(lambda tables: guides.load_guides(tables, core, include_private=False))
     internal = core.database.read(lambda tables: guides.load_guides(tables, core, include_private=True))
@@ -96,27 +96,27 @@ def test_members_only_version_is_hidden_from_guests(coop: InMemoryCoop) -> None:
 
 def test_removed_guide_disappears_everywhere_and_can_be_restored(coop: InMemoryCoop) -> None:
     write_guide(coop, "anna", "First.")
-    write_guide(coop, "anna", "Inside.", for_members=True)
+    write_guide(coop, "anna", "Inside.", members_only=True)
     coop.clock.tick()
-    coop.run_operation("bert", guides.remove_guide, name="opening-a-shop")
+    coop.run_operation("bert", rpc(RemoveGuide), name="opening-a-shop")
     for name in coop.get_online_names():
-        assert coop.run_operation(name, guides.list_guides)["guides"] == []
+        assert coop.run_operation(name, rpc(ListGuides))["guides"] == []
         with pytest.raises(NotFoundError):
-            coop.run_operation(name, guides.show_guide, name="opening-a-shop")
+            coop.run_operation(name, rpc(GetGuide), name="opening-a-shop")
     with pytest.raises(NotFoundError):
-        coop.run_operation("bert", guides.remove_guide, name="opening-a-shop")
-    write_guide(coop, "bert", "Again.", after_ms=0)
-    assert len(coop.run_operation("cara", guides.show_guide, name="opening-a-shop")["versions"]) == 3
+        coop.run_operation("bert", rpc(RemoveGuide), name="opening-a-shop")
+    write_guide(coop, "bert", "Again.", base_version_ms=0)
+    assert len(coop.run_operation("cara", rpc(GetGuide), name="opening-a-shop")["versions"]) == 3
 
 
 def test_edit_of_stale_version_is_rejected(coop: InMemoryCoop) -> None:
-    write_guide(coop, "anna", "First.", after_ms=0)
-    seen_ms = coop.run_operation("bert", guides.show_guide, name="opening-a-shop")["at_ms"]
-    write_guide(coop, "anna", "Second.", after_ms=seen_ms)
+    write_guide(coop, "anna", "First.", base_version_ms=0)
+    seen_ms = coop.run_operation("bert", rpc(GetGuide), name="opening-a-shop")["updated_at_ms"]
+    write_guide(coop, "anna", "Second.", base_version_ms=seen_ms)
     with pytest.raises(InvalidInputError, match="newer version"):
-        write_guide(coop, "bert", "Mine.", after_ms=seen_ms)
+        write_guide(coop, "bert", "Mine.", base_version_ms=seen_ms)
     with pytest.raises(InvalidInputError, match="This guide already exists"):
-        write_guide(coop, "bert", "Mine.", after_ms=0)
+        write_guide(coop, "bert", "Mine.", base_version_ms=0)
     assert read_guide_texts(coop) == ["Second."] * 3
 
 
@@ -193,4 +193,4 @@ def test_former_editor_cannot_backdate_a_guide(net: InMemoryCoop) -> None:
 
     net.run_operation("anna", write_backdated)
     assert read_guide_texts(net) == ["As elected."] * 3
-    assert [len(net.run_operation(name, guides.list_guides)["guides"]) for name in voters] == [1] * 3
+    assert [len(net.run_operation(name, rpc(ListGuides))["guides"]) for name in voters] == [1] * 3

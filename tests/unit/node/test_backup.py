@@ -13,12 +13,13 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import high_water_mark, keystore
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.node import backup, backup_operations
 from coopnode.node.hosting import archive
 from coopnode.storage import StorageError, snapshot
 from coopnode.storage.image_store import ImageStore, get_image_path
 from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
+from tests.support.rpc import rpc
 
 IMAGE_DIGEST = "0a" * 32
 
@@ -257,7 +258,7 @@ def test_existing_file_and_concurrent_backup_are_rejected(pair: InMemoryCoop) ->
 
 def test_restore_keeps_newer_keys(pair: InMemoryCoop) -> None:
     file = create_backup(pair)
-    pair.run_operation("anna", keys.rotate_keys)
+    pair.run_operation("anna", rpc(RotateKey))
     pair.stop("anna")
     assert restore_backup(pair, file).kept_existing_keys
     anna = pair.start("anna")
@@ -269,7 +270,7 @@ def test_restore_keeps_newer_keys(pair: InMemoryCoop) -> None:
 def test_backup_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) -> None:
     """The newer keys are lost with the machine, but the rotation key is unchanged and still valid."""
     file = create_backup(pair)
-    pair.run_operation("anna", keys.rotate_keys)
+    pair.run_operation("anna", rpc(RotateKey))
     pair.publish_listings("anna", {"2": "Rolls"})
     pair.stop("anna")
     pair.get_data_dir("anna").path.rename(pair.path / "lost")
@@ -277,7 +278,7 @@ def test_backup_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) ->
     anna = pair.start("anna")
     pair.connect("anna")
     assert anna.phase is PublisherPhase.HALTED
-    pair.run_operation("anna", keys.rotate_keys)
+    pair.run_operation("anna", rpc(RotateKey))
     pair.connect("anna")
     pair.publish_listings("anna", {"3": "Cake"})
     assert pair["bert"].get_titles(anna) == anna.get_titles() == {"1": "Bread", "2": "Rolls", "3": "Cake"}
@@ -286,15 +287,15 @@ def test_backup_with_old_signing_key_recovers_by_rotation(pair: InMemoryCoop) ->
 def test_backup_from_before_recovery_needs_new_recovery_key(pair: InMemoryCoop) -> None:
     recovery_key = keystore.format_recovery_key(keystore.generate_keys(seeded_random_bytes("keys of anna"))[1])
     file = create_backup(pair)
-    recovery_key = pair.run_operation("anna", keys.rotate_keys, recovery=recovery_key)["recovery"]
+    recovery_key = pair.run_operation("anna", rpc(RotateKey), recovery_key=recovery_key)["recovery_key"]
     pair.stop("anna")
     pair.get_data_dir("anna").path.rename(pair.path / "lost")
     restore_backup(pair, file)
     anna = pair.start("anna")
     pair.connect("anna")
     with pytest.raises(NodeError, match="keys are no longer valid"):
-        pair.run_operation("anna", keys.rotate_keys)
-    pair.run_operation("anna", keys.rotate_keys, recovery=recovery_key)
+        pair.run_operation("anna", rpc(RotateKey))
+    pair.run_operation("anna", rpc(RotateKey), recovery_key=recovery_key)
     pair.connect("anna")
     pair.publish_listings("anna", {"2": "Rolls"})
     assert pair["bert"].get_titles(anna) == {"1": "Bread", "2": "Rolls"}

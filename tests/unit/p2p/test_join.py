@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from pathlib import Path
 
@@ -9,11 +10,13 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from coopnode.governance.members import founding
+from coopnode.common.errors import NodeError
+from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.p2p import join
 from coopnode.p2p.join import fetch_chain
 from coopnode.protocol.limits import MAX_NAME_BYTES
 from tests.support.network import run_canary, run_cluster
+from tests.support.rpc import rpc
 
 
 @pytest.mark.parametrize("lies", [True, False])
@@ -37,9 +40,7 @@ async def test_member_name_requests_are_bounded_by_roster(
 
     async with run_cluster(tmp_path) as cluster, run_canary(proxy_request) as server:
         anna, bert = await cluster.create_coop("anna", "bert")
-        invited = await anna.run_operation(
-            founding.create_invitation, uses=5, endpoints=[f"http://127.0.0.1:{server.port}"]
-        )
+        invited = await anna.run_operation(rpc(CreateInvitation), uses=5, endpoints=[f"http://127.0.0.1:{server.port}"])
         newcomer = await cluster.start("cora")
         names = await fetch_chain(newcomer.context, invited["invitation"])
         assert request_count == 2
@@ -49,3 +50,21 @@ async def test_member_name_requests_are_bounded_by_roster(
             }
         else:
             assert names == {anna.context.member_id: "anna", bert.context.member_id: "bert"}
+
+
+async def test_timeout_is_given_as_the_reason(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    has_failed = asyncio.Event()
+
+    async def hang(request: web.Request) -> web.Response:
+        await has_failed.wait()
+        return web.Response()
+
+    async with run_cluster(tmp_path) as cluster, run_canary(hang) as server:
+        (anna,) = await cluster.create_coop("anna")
+        url = f"http://127.0.0.1:{server.port}"
+        invited = await anna.run_operation(rpc(CreateInvitation), endpoints=[url])
+        newcomer = await cluster.start("bert")
+        monkeypatch.setattr(join, "TIMEOUT", aiohttp.ClientTimeout(total=0.05))
+        with pytest.raises(NodeError, match=f"{url}: the request timed out"):
+            await join.join_coop(newcomer.context, invited["invitation"])
+        has_failed.set()

@@ -17,7 +17,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
-from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.p2p import peer_bans
 from coopnode.p2p.peer_bans import INITIAL_BAN_MS, MAX_BAN_MS, PeerBanList
 from coopnode.protocol.catalog import head as catalog_head
@@ -49,6 +49,7 @@ from tests.support.network import (
     run_cluster,
     wait_until,
 )
+from tests.support.rpc import rpc
 
 
 @pytest_asyncio.fixture
@@ -316,7 +317,7 @@ async def test_peer_unaware_of_rotation_is_not_banned(cluster: LiveCluster) -> N
     anna, _, cora = await cluster.create_coop("anna", "bert", "cora")
     old = cora.context.keys
     await cluster.stop("bert")
-    await cora.run_operation(keys.rotate_keys)
+    await cora.run_operation(rpc(RotateKey))
     log = cora.context.keys.identity_log[-1]
     cora_id = cora.context.member_id
     await wait_until(lambda: len(get_identities(anna, cora_id)) == 2, "for the new key")
@@ -349,7 +350,7 @@ async def test_key_rotation_under_load_bans_no_honest_node(cluster: LiveCluster)
 
     async def rotate_repeatedly(live_node: LiveNode) -> None:
         for _ in range(4):
-            await live_node.run_operation(keys.rotate_keys)
+            await live_node.run_operation(rpc(RotateKey))
             await live_node.add_listing("key", "signed with a new key")
 
     await asyncio.gather(

@@ -18,7 +18,7 @@ from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import founding
+from coopnode.governance.members.rpc_schemas import TakeOverPublishing
 from coopnode.p2p.connection import dial_peer
 from coopnode.p2p.request_handlers import handle_request
 from coopnode.protocol.catalog.head import StreamVersion
@@ -54,6 +54,7 @@ from tests.support.network import (
     run_cluster,
     wait_until,
 )
+from tests.support.rpc import rpc
 
 
 @pytest_asyncio.fixture
@@ -477,8 +478,8 @@ async def test_duplicate_nodes_halt_until_one_takes_over(cluster: LiveCluster, t
     await copy.add_listing("rye", "waits")
     assert copy.get_version() == bert.get_version()
     await cluster.stop("bert")
-    status = await copy.run_operation(founding.take_over_publishing)
-    assert status["publishing"] in ("ready", "behind")
+    status = await copy.run_operation(rpc(TakeOverPublishing))
+    assert status["publication"]["state"] in ("ready", "behind")
     await wait_until(lambda: copy.phase is PublisherPhase.READY, "for the takeover")
     await wait_for_convergence(anna, copy)
     assert copy.get_version() is not None
@@ -524,7 +525,7 @@ async def test_replayed_duplicate_proof_does_not_undo_takeover(
     async with connect_peer(core, anna, honest_responder(core)) as peer:
         await peer.send(claim)
         await wait_until(lambda: anna.phase is PublisherPhase.HALTED, "for the node to halt")
-        await anna.run_operation(founding.take_over_publishing)
+        await anna.run_operation(rpc(TakeOverPublishing))
         await peer.send(claim, PingMessage(1))
         await wait_until(
             lambda: any(isinstance(message, PongMessage) for message in peer.all_received),

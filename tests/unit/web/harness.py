@@ -25,7 +25,7 @@ from coopnode.common.environment import Environment
 from coopnode.core import keystore
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.post_commit import PostCommit
-from coopnode.governance.members import founding
+from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.catalog import head as catalog_head
@@ -39,6 +39,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.storage import Transaction
 from coopnode.web.app import create_runner
 from coopnode.web.workers.pool import WorkerPool
+from tests.support.rpc import rpc
 
 Record = tuple[str, bytes, bytes]
 
@@ -120,8 +121,8 @@ class LocalCoop:
     def create(self, *names: str, coop: str = "North") -> list[MemberNode]:
         """Create a co-op with these members, all admitted and with published contact records."""
         first = self.add_node(names[0])
-        first.run_operation(founding.create_coop, name=coop, charter="fast")
-        text = first.run_operation(founding.create_invitation, uses=100)["invitation"]
+        first.run_operation(rpc(CreateCoop), name=coop, charter="fast")
+        text = first.run_operation(rpc(CreateInvitation), uses=100)["invitation"]
         for name in names[1:]:
             self._join(self.add_node(name), first, text)
         for shop in self.shops:

@@ -10,8 +10,7 @@ from coopnode.common.errors import NodeError
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import keys
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import LeaveCoop, ReactivateMembership, RotateKey
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS
@@ -20,6 +19,7 @@ from coopnode.protocol.governance.statements import FINAL
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,
@@ -89,7 +89,7 @@ def test_statements_signed_with_stolen_old_key_are_rejected(five_members: InMemo
     five_members.start("bert")
     sync_all(five_members)
     thief = five_members["bert"].context.keys
-    five_members.run_operation("bert", keys.rotate_keys)
+    five_members.run_operation("bert", rpc(RotateKey))
     advance_time(five_members, 2)
     cast_ballots(five_members, poll, bert="yes")
     state = get_coop_state(five_members)
@@ -111,7 +111,7 @@ def test_node_with_old_key_halts(five_members: InMemoryCoop) -> None:
     five_members.back_up("bert", "stolen")
     five_members.start("bert")
     sync_all(five_members)
-    five_members.run_operation("bert", keys.rotate_keys)
+    five_members.run_operation("bert", rpc(RotateKey))
     advance_time(five_members, 2)
     five_members.stop("bert")
     five_members.restore("bert", "stolen")
@@ -169,7 +169,7 @@ def test_expulsion_follows_failed_appeal_and_can_be_reversed(five_members: InMem
 
 
 def test_leaving_takes_effect_in_next_block(five_members: InMemoryCoop) -> None:
-    five_members.run_operation("emil", member_operations.leave_coop, why="I retire")
+    five_members.run_operation("emil", rpc(LeaveCoop), reason="I retire")
     advance_time(five_members, 1)
     assert get_statuses(five_members, "emil") == {LEFT}
     assert len(get_coop_state(five_members).tellers) == 4
@@ -186,7 +186,7 @@ def test_inactive_member_is_dormant_until_reactivated(five_members: InMemoryCoop
     run_poll(five_members, others)
     assert get_statuses(five_members, "emil") == {DORMANT}
     assert len(get_coop_state(five_members).tellers) == 4
-    five_members.run_operation("emil", member_operations.reactivate_membership)
+    five_members.run_operation("emil", rpc(ReactivateMembership))
     advance_time(five_members, 2)
     assert get_statuses(five_members, "emil") == {ACTIVE}
     run_poll(five_members, YES)
@@ -252,7 +252,7 @@ def test_member_offline_for_a_year_catches_up_from_blocks(five_members: InMemory
             five_members, others, title=f"Month {month}", effect={"what": "set", "name": "fee_bp", "value": 10 + month}
         )
         five_members.clock.tick(30 * 24 * 60)
-    five_members.run_operation("bert", keys.rotate_keys)
+    five_members.run_operation("bert", rpc(RotateKey))
     advance_time(five_members, 2)
     five_members.start("emil")
     sync_all(five_members)
@@ -260,7 +260,7 @@ def test_member_offline_for_a_year_catches_up_from_blocks(five_members: InMemory
         (21, get_coop_state(five_members).standing["fee_bp"].slot)
     }
     assert (five_members["emil"].phase, get_statuses(five_members, "emil")) == (PublisherPhase.READY, {DORMANT})
-    five_members.run_operation("emil", member_operations.reactivate_membership)
+    five_members.run_operation("emil", rpc(ReactivateMembership))
     run_poll(five_members, YES)
     assert five_members["anna"].get_titles(five_members["emil"]) == {"rye": "Rye bread"}
     assert_chain_consistent(five_members)

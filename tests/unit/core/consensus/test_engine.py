@@ -10,7 +10,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestStatus
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members import founding
+from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation
 from coopnode.protocol.encoding import decode, encode
 from coopnode.protocol.errors import ProtocolError, RejectionReason
 from coopnode.protocol.governance import blocks as governance_blocks
@@ -19,6 +19,7 @@ from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.p2p.messages import BlocksRequest, BlocksResponse
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop, corrupt_signature, sign_statement
+from tests.support.rpc import rpc
 
 DAY_MINUTES = 24 * 60
 
@@ -63,16 +64,16 @@ def test_node_can_create_only_one_coop(net: InMemoryCoop) -> None:
         membership.coop_id,
     )
     with pytest.raises(NodeError, match="already belongs to the co-op 'North'"):
-        net.run_operation("anna", founding.create_coop, name="South")
+        net.run_operation("anna", rpc(CreateCoop), name="South")
 
 
 def test_coop_requires_a_name(net: InMemoryCoop) -> None:
     net.create_member("anna")
     with pytest.raises(InvalidInputError, match="Cannot create the co-op"):
-        net.run_operation("anna", founding.create_coop, name="")
+        net.run_operation("anna", rpc(CreateCoop), name="")
     with pytest.raises(NodeError, match="does not belong to a co-op yet"):
-        net.run_operation("anna", founding.create_invitation)
-    net.run_operation("anna", founding.create_coop, name="North")
+        net.run_operation("anna", rpc(CreateInvitation))
+    net.run_operation("anna", rpc(CreateCoop), name="North")
     assert net["anna"].phase is PublisherPhase.READY
 
 

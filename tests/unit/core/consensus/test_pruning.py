@@ -8,11 +8,12 @@ import pytest
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import keys
 from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import LeaveCoop, RotateKey
 from coopnode.protocol.governance import statements
 from coopnode.protocol.limits import COMMENT_WINDOW_MS, EPOCHS_PER_KEY
 from tests.support.members import InMemoryCoop, set_initial_policy
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,
@@ -79,7 +80,7 @@ def test_departed_members_ballot_reaches_offline_node(five_members: InMemoryCoop
     poll = open_poll(five_members, window_ms=HOUR_MS)
     five_members.offline = {"emil"}
     cast_ballots(five_members, poll, bert="no")
-    five_members.run_operation("bert", member_operations.leave_coop)
+    five_members.run_operation("bert", rpc(LeaveCoop))
     advance_time(five_members, 1)
     five_members.stop("bert")
     five_members.offline = set()
@@ -112,7 +113,7 @@ def test_ballot_is_recast_after_key_rotation(five_members: InMemoryCoop) -> None
     poll = open_poll(five_members, window_ms=30_000)
     cast_ballots(five_members, poll, bert="no", cora="yes")
     five_members.offline = {"emil"}
-    five_members.run_operation("bert", keys.rotate_keys)
+    five_members.run_operation("bert", rpc(RotateKey))
     advance_time(five_members, 1)
     five_members.offline = set()
     sync_all(five_members)
@@ -159,7 +160,7 @@ def get_visibility(net: InMemoryCoop, author: str, sku: str) -> list[bool]:
 def test_departed_member_keeps_name(five_members: InMemoryCoop) -> None:
     five_members.run_operation("bert", lambda tables, core: (None, core.publish_contact(tables, [])))
     departed_id = five_members["bert"].member_id.hex()
-    five_members.run_operation("bert", member_operations.leave_coop)
+    five_members.run_operation("bert", rpc(LeaveCoop))
     advance_time(five_members, 2)
     names = {
         entry["member"]: entry["name"]
@@ -215,7 +216,7 @@ def test_newcomer_converges_after_polls_ended(five_members: InMemoryCoop) -> Non
     assert_quiescent(five_members)
 
 
-@pytest.mark.parametrize("ending", [keys.rotate_keys, member_operations.leave_coop])
+@pytest.mark.parametrize("ending", [RotateKey, LeaveCoop])
 def test_seconds_and_comments_are_pruned_with_their_proposal(
     net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch, ending: Any
 ) -> None:
@@ -225,9 +226,9 @@ def test_seconds_and_comments_are_pruned_with_their_proposal(
     proposal_id = net.run_operation("bert", governance_operations.create_proposal, title="Open on Mondays?")["id"]
     net.run_operation("cora", governance_operations.second_proposal, proposal=proposal_id)
     net.run_operation("dora", governance_operations.comment_on_proposal, proposal=proposal_id, text="Who would open?")
-    net.run_operation("bert", ending)
+    net.run_operation("bert", rpc(ending))
     advance_time(net, 2)
-    if ending is member_operations.leave_coop:
+    if ending is LeaveCoop:
         net.stop("bert")
     admit_newcomer(net, "fred")
     assert_quiescent(net)

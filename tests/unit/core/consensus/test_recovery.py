@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import CallToReconvene, ReactivateMembership
 from coopnode.protocol.governance.state import DORMANT
 from coopnode.protocol.governance.statements import BLOCK, FINAL
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,
@@ -28,7 +29,7 @@ WAIT_S = 5
 
 def call_reconvene(net: InMemoryCoop, *names: str) -> None:
     for name in names:
-        net.run_operation(name, member_operations.call_reconvene)
+        net.run_operation(name, rpc(CallToReconvene))
 
 
 def get_dormant_ids(net: InMemoryCoop) -> set[bytes]:
@@ -49,7 +50,7 @@ def test_two_of_three_reconvene_and_third_reactivates_later(net: InMemoryCoop) -
     assert_quiescent(net)
     net.start("cora")
     sync_all(net)
-    net.run_operation("cora", member_operations.reactivate_membership)
+    net.run_operation("cora", rpc(ReactivateMembership))
     advance_time(net, 2)
     assert get_dormant_ids(net) == set()
     assert_chain_consistent(net)

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import keys
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import AttestMember, RotateKey
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.statements import ATTESTATION, BALLOT, INVITATION, PROPOSAL, SECOND
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, set_initial_policy, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_quiescent,
@@ -41,11 +41,9 @@ def test_pending_statements_are_resubmitted_with_new_key(net: InMemoryCoop, monk
     net.run_operation("bert", governance_operations.second_proposal, proposal=other)
     net.run_operation("bert", governance_operations.create_proposal, title="Open on Mondays?")
     net.offline = set(FIVE)  # keep it out of any block
-    net.run_operation(
-        "bert", member_operations.attest_member, member=net["cora"].member_id.hex(), criterion="local", until_ms=2**50
-    )
+    net.run_operation("bert", rpc(AttestMember), member=net["cora"].member_id.hex(), criterion="local", until_ms=2**50)
     net.offline = set()
-    net.run_operation("bert", keys.rotate_keys)
+    net.run_operation("bert", rpc(RotateKey))
     advance_time(net, 3)
     sync_all(net)
     assert get_coop_state(net).members[net["bert"].member_id].epoch == EPOCHS_PER_KEY
@@ -74,7 +72,7 @@ def test_own_ballot_is_resubmitted_but_thiefs_is_not(net: InMemoryCoop) -> None:
     stolen_ballot = sign_statement(net["bert"], BALLOT, revision=2**60, proposal=bytes.fromhex(other), choice="yes")
     net.submit_items("cora", None, ItemKind.STATEMENT, stolen_ballot)
     assert (get_vote_counts(net, own_poll), get_vote_counts(net, other)) == ((0, 1, 0), (1, 0, 0))
-    net.run_operation("bert", keys.rotate_keys)
+    net.run_operation("bert", rpc(RotateKey))
     advance_time(net, 2)
     assert (get_vote_counts(net, own_poll), get_vote_counts(net, other)) == ((0, 1, 0), (0, 0, 0))
     advance_time(net, 130)

@@ -8,13 +8,14 @@ from typing import Any
 import pytest
 
 from coopnode.core.ingest.pipeline import IngestStatus
-from coopnode.governance.members import keys
+from coopnode.governance.members.rpc_schemas import RotateKey
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.governance import ballot_lists, statements
 from coopnode.protocol.governance.statements import BALLOT, BALLOT_LIST, EXHIBIT
 from coopnode.protocol.limits import EPOCHS_PER_KEY
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from tests.support.members import InMemoryCoop, open_member, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,
@@ -215,7 +216,7 @@ def test_key_rotation_during_tally_voids_ballot_without_stalling(five_members: I
     five_members.is_lost = lambda source, target, item: get_statement_kind(item) == BALLOT_LIST
     advance_time(five_members, 3)
     assert len(get_sent_statements(five_members, BALLOT_LIST)) == 5
-    five_members.run_operation("emil", keys.rotate_keys)
+    five_members.run_operation("emil", rpc(RotateKey))
     advance_time(five_members, 2)
     assert get_coop_state(five_members).members[five_members["emil"].member_id].epoch == EPOCHS_PER_KEY
     five_members.is_lost = lambda source, target, item: False

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
@@ -11,8 +12,10 @@ from coopnode.core import keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import founding, keys
+from coopnode.governance.members.rpc_schemas import CreateCoop, GetKey, RecoverKeys, RotateKey
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, create_data_dir, seeded_random_bytes
+from tests.support.rpc import rpc
 from tests.support.voting import (
     advance_time,
     assert_chain_consistent,
@@ -33,7 +36,7 @@ def five_members(net: InMemoryCoop) -> InMemoryCoop:
 
 
 def start_recovery(
-    net: InMemoryCoop, name: str, lost: bytes, via: str = "bert", recovery: str | None = None
+    net: InMemoryCoop, name: str, lost: bytes, via: str = "bert", recovery_key: str | None = None
 ) -> dict[str, Any]:
     """Run key recovery in a fresh data directory and return its result. The new node waits for a vote."""
     core = net.create_member(name).context
@@ -41,16 +44,17 @@ def start_recovery(
     assert bundle is not None
     core.write(core.import_genesis, bundle, net[via].context.require_membership().coop_id)
     net.fetch_blocks(name, via)
-    result = core.write(keys.recover_keys, core, member="Anna", member_names={lost: "anna"}, recovery=recovery)
+    request = RecoverKeys(invitation="", member="Anna", recovery_key=recovery_key)
+    result: dict[str, Any] = msgspec.to_builtins(core.write(keys.recover_keys, core, request, {lost: "anna"}))
     net.stop(name)
     net.start(name)
     net.offline.add(name)  # members refuse to connect to it; it can only read the public blocks
     return result
 
 
-def propose_rekey(net: InMemoryCoop, line: str) -> str:
+def propose_rekey(net: InMemoryCoop, claim: str) -> str:
     """Propose a new key and return the poll ID."""
-    return open_poll(net, "bert", title="New key for Anna", effect={"what": "rekey", "statement": line})
+    return open_poll(net, "bert", title="New key for Anna", effect={"what": "rekey", "statement": claim})
 
 
 def approve_poll(net: InMemoryCoop, poll: str, *voters: str) -> str:
@@ -75,10 +79,10 @@ def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) ->
     new = five_members["new"]
     assert not new.get_titles()
     assert (new.member_id, new.context.is_member) == (lost, False)
-    assert five_members.run_operation("new", keys.show_key)["line"] == result["line"]
-    poll = propose_rekey(five_members, result["line"])
+    assert five_members.run_operation("new", rpc(GetKey))["claim"] == result["claim"]
+    poll = propose_rekey(five_members, result["claim"]["text"])
     view = get_poll(five_members, poll)
-    assert view["effect"]["text"] == f"gives anna a new key with fingerprint {result['check']}"
+    assert view["effect"]["text"] == f"gives anna a new key with fingerprint {result['claim']['fingerprint']}"
     with pytest.raises(NodeError, match="have not approved your new key yet"):
         five_members.run_operation("new", governance_operations.create_proposal, title="Let me in")
     assert approve_poll(five_members, poll, "bert", "cora", "dora", "emil") == "enacted"
@@ -99,11 +103,11 @@ def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) ->
 def test_owner_is_warned_of_takeover_and_voids_it_by_rotating(five_members: InMemoryCoop) -> None:
     anna = five_members["anna"].member_id
     result = start_recovery(five_members, "thief", anna)
-    poll = propose_rekey(five_members, result["line"])
+    poll = propose_rekey(five_members, result["claim"]["text"])
     assert "POSSIBLE TAKEOVER OF YOUR MEMBERSHIP" in get_alert_text(five_members, "anna")
     assert get_alert_text(five_members, "bert") == "", "only anna is alerted"
     cast_ballots(five_members, poll, bert="yes", cora="yes", dora="yes", emil="yes")
-    five_members.run_operation("anna", keys.rotate_keys)
+    five_members.run_operation("anna", rpc(RotateKey))
     advance_time(five_members, 1)
     assert get_alert_text(five_members, "anna") == "", "the proposal is now harmless"
     advance_time(five_members)
@@ -111,9 +115,9 @@ def test_owner_is_warned_of_takeover_and_voids_it_by_rotating(five_members: InMe
     sync_all(five_members)
     assert get_poll(five_members, poll)["state"] == "void"
     assert not five_members["thief"].context.is_member
-    assert five_members.run_operation("thief", keys.show_key)["state"] == "replaced"
+    assert five_members.run_operation("thief", rpc(GetKey))["state"] == "replaced"
     with pytest.raises(InvalidInputError, match="does not match any identity on the co-op's roster"):
-        propose_rekey(five_members, result["line"])
+        propose_rekey(five_members, result["claim"]["text"])
 
 
 def create_key_conflict(net: InMemoryCoop) -> None:
@@ -121,7 +125,7 @@ def create_key_conflict(net: InMemoryCoop) -> None:
     anna = net["anna"].context
     stolen = keystore.rotate_keys(anna.keys, 5, seeded_random_bytes("thief"))
     net.offline.add("anna")
-    net.run_operation("anna", keys.rotate_keys)
+    net.run_operation("anna", rpc(RotateKey))
     net.offline.clear()
     net.submit_items("bert", None, ItemKind.IDENTITY, anna.keys.identity_log[-1], stolen.identity_log[-1])
     net.connect("anna")
@@ -131,13 +135,13 @@ def test_vote_resolves_conflicting_rotations(five_members: InMemoryCoop) -> None
     create_key_conflict(five_members)
     assert "conflicting key rotations" in get_alert_text(five_members, "anna")
     with pytest.raises(NodeError, match="a normal rotation cannot resolve"):
-        five_members.run_operation("anna", keys.rotate_keys)
-    view = five_members.run_operation("anna", keys.show_key)
+        five_members.run_operation("anna", rpc(RotateKey))
+    view = five_members.run_operation("anna", rpc(GetKey))
     assert view["state"] == "contested"
-    poll = propose_rekey(five_members, view["line"])
+    poll = propose_rekey(five_members, view["claim"]["text"])
     assert approve_poll(five_members, poll, "bert", "cora", "dora", "emil") == "enacted"
-    assert (five_members.run_operation("anna", keys.show_key)["state"], get_alert_text(five_members, "anna")) == (
-        "holds",
+    assert (five_members.run_operation("anna", rpc(GetKey))["state"], get_alert_text(five_members, "anna")) == (
+        "valid",
         "",
     )
     five_members.publish_listings("anna", {"1": "Bread"})
@@ -147,16 +151,16 @@ def test_vote_resolves_conflicting_rotations(five_members: InMemoryCoop) -> None
 def test_recovery_key_resolves_conflict_without_vote(net: InMemoryCoop) -> None:
     _, recovery = create_data_dir(net.path / "anna", "anna", port=8420)
     net.start("anna")
-    net.run_operation("anna", founding.create_coop, name="North", charter="fast")
+    net.run_operation("anna", rpc(CreateCoop), name="North", charter="fast")
     for name in FIVE[1:]:
         net.create_member(name)
         net.join(name, net.create_invitation("anna"))
         net.sync_blocks()
     sync_all(net)
     create_key_conflict(net)
-    net.run_operation("anna", keys.rotate_keys, recovery=keystore.format_recovery_key(recovery))
+    net.run_operation("anna", rpc(RotateKey), recovery_key=keystore.format_recovery_key(recovery))
     advance_time(net)
-    assert (net.run_operation("anna", keys.show_key)["state"], get_alert_text(net, "anna")) == ("holds", "")
+    assert (net.run_operation("anna", rpc(GetKey))["state"], get_alert_text(net, "anna")) == ("valid", "")
     net.publish_listings("anna", {"1": "Bread"})
     assert net["bert"].get_titles(net["anna"]) == {"1": "Bread"}
 
@@ -172,14 +176,14 @@ def test_recovery_key_alone_restores_membership(net: InMemoryCoop) -> None:
     """The machine and all backups are lost. Each recovery key works once and yields the next."""
     _, seed = create_data_dir(net.path / "anna", "anna", port=8420)
     net.start("anna")
-    net.run_operation("anna", founding.create_coop, name="North", charter="fast")
+    net.run_operation("anna", rpc(CreateCoop), name="North", charter="fast")
     for name in FIVE[1:]:
         net.create_member(name)
         net.join(name, net.create_invitation("anna"))
         net.sync_blocks()
     sync_all(net)
     net.publish_listings("anna", {"1": "Bread"})
-    net.run_operation("anna", keys.rotate_keys)
+    net.run_operation("anna", rpc(RotateKey))
     lost = net["anna"].member_id
     recovery_key = keystore.format_recovery_key(seed)
     for number in range(2):
@@ -187,12 +191,12 @@ def test_recovery_key_alone_restores_membership(net: InMemoryCoop) -> None:
         net.publish_listings(name, {f"{number}": "Rolls"})
         net.stop(name)
         with pytest.raises(NodeError, match="does not belong to this member"):
-            start_recovery(net, f"thief {number}", lost, recovery=keystore.format_recovery_key(bytes(32)))
+            start_recovery(net, f"thief {number}", lost, recovery_key=keystore.format_recovery_key(bytes(32)))
         net.stop(f"thief {number}")
         new = ("new", "newer")[number]
-        result = start_recovery(net, new, lost, recovery=recovery_key)
-        recovery_key = result["recovery"]
-        assert result["line"] is None
+        result = start_recovery(net, new, lost, recovery_key=recovery_key)
+        recovery_key = result["recovery_key"]
+        assert result["claim"] is None
         net.offline.clear()
         sync_all(net)
         advance_time(net, 8)

@@ -9,12 +9,13 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NodeError
-from coopnode.governance.members import founding
+from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.node.runtime import NodeRuntime
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, MemberNode, listing_record
 
 
@@ -67,13 +68,13 @@ def test_zero_limit_means_unlimited(shop: MemberNode) -> None:
 
 
 async def test_peers_connect_through_host(shop: MemberNode) -> None:
-    assert shop.run_operation(founding.create_invitation)["endpoints"] == ["https://harbour.example"]
+    assert shop.run_operation(rpc(CreateInvitation))["endpoints"] == ["https://harbour.example"]
     node = NodeRuntime(shop.core)
     node.url = "http://127.0.0.1:8420"
     assert node.contact_urls == []
     shop.core.config = replace(shop.core.config, public_url="https://mill.example/")
     assert node.contact_urls == ["https://mill.example/"]
-    assert shop.run_operation(founding.create_invitation)["endpoints"] == ["https://mill.example/"]
+    assert shop.run_operation(rpc(CreateInvitation))["endpoints"] == ["https://mill.example/"]
 
 
 async def test_disk_quota_applies_to_imports_and_feeds(shop: MemberNode, tmp_path: Path) -> None:

@@ -11,6 +11,7 @@ import pytest
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.governance.members import founding
+from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.inventory import operations as inventory_operations
 from coopnode.p2p.sync import retention
 from coopnode.p2p.sync.retention import find_lagging_heads
@@ -38,6 +39,7 @@ from tests.support.network import (
     run_cluster,
     wait_until,
 )
+from tests.support.rpc import rpc
 from tests.unit.web.harness import listing_record, stock_record
 
 
@@ -254,9 +256,7 @@ async def test_scope_name_resolves_when_member_joins_later(tmp_path: Path) -> No
         (_, bert) = await cluster.create_coop("anna", "bert", settings=settings)
         assert bert.context.scope_resolver.problems == ["no known member has the name or ID prefix 'Cleo'"]
         text = (
-            await cluster["anna"].run_operation(
-                founding.create_invitation, uses=5, endpoints=[cluster["anna"].node.url]
-            )
+            await cluster["anna"].run_operation(rpc(CreateInvitation), uses=5, endpoints=[cluster["anna"].node.url])
         )["invitation"]
         cleo = await cluster.join("cleo", text)
         await publish(cleo, 3)

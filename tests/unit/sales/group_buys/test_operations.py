@@ -9,10 +9,11 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory import operations as inventory_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.orders import operations as order_operations
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time
 from tests.unit.sales import group_buy_environment
 from tests.unit.sales.group_buy_environment import GroupBuyEnvironment
@@ -139,7 +140,7 @@ def test_participant_can_leave_if_organizer_left_the_coop(group_buy_env: GroupBu
     group_buy_env.join(group_buy, cora=24)
     with pytest.raises(InvalidInputError, match="cannot leave this group buy"):
         group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)
-    group_buy_env.net.run_operation("bert", member_operations.leave_coop, why="I retire")
+    group_buy_env.net.run_operation("bert", rpc(LeaveCoop), reason="I retire")
     advance_time(group_buy_env.net, 2)
     assert group_buy_env.net.run_operation("cora", group_buy_operations.list_group_buys)["pools"] == []
     group_buy_env.do("cora", group_buy_operations.leave_group_buy, pool=group_buy)

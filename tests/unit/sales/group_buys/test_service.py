@@ -11,7 +11,7 @@ import pytest
 from coopnode import treasury
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.governance.members import operations as member_operations
+from coopnode.governance.members.rpc_schemas import LeaveCoop
 from coopnode.inventory import operations as inventory_operations
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.governance.charter import DAY_MS
@@ -26,6 +26,7 @@ from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
 from coopnode.storage import Transaction
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, run_poll
 from tests.unit.sales import group_buy_environment
 from tests.unit.sales.group_buy_environment import OIL, GroupBuyEnvironment
@@ -72,7 +73,7 @@ def test_group_buy_below_minimum_is_cancelled_at_no_cost(group_buy_env: GroupBuy
 def test_member_who_left_before_closing_is_excluded(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy = group_buy_env.open_group_buy()
     group_buy_env.join(group_buy, cora=12, dora=24)
-    group_buy_env.net.run_operation("cora", member_operations.leave_coop, why="I retire")
+    group_buy_env.net.run_operation("cora", rpc(LeaveCoop), reason="I retire")
     advance_time(group_buy_env.net, 2)
     group_buy_env.close_group_buy(group_buy)
     assert [
@@ -89,7 +90,7 @@ def test_organizer_absorbs_share_of_member_who_left_after_closing(group_buy_env:
     group_buy_env.net.offline.add("anna")
     group_buy_env.close_group_buy(group_buy)
     group_buy_env.net.offline.clear()
-    group_buy_env.net.run_operation("cora", member_operations.leave_coop, why="I retire")
+    group_buy_env.net.run_operation("cora", rpc(LeaveCoop), reason="I retire")
     advance_time(group_buy_env.net, 2)
     group_buy_env.post.retry_now("bert")
     group_buy_env.advance_time(1)

@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 
 from coopnode.common.images import LARGE_SIZE_PX, THUMBNAIL_SIZE_PX
-from coopnode.governance import brands
+from coopnode.governance.rpc_schemas import GrantBrandLicense, SetBrand
 from coopnode.inventory import operations as inventory_operations
 from coopnode.storage.image_store import ImageStore
+from tests.support.rpc import rpc
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
 from tests.unit.web.shop.test_catalog import HOSTILE_TEXT, parse_page
@@ -77,13 +78,23 @@ async def test_editor_publishes_edits_and_removes_a_guide(
     assert "Edit guide" not in page.text
 
     form = parse_page(await member.get(f"{PATH}?name=welcome&language=en"))
-    (seen_ms,) = [field["value"] for tag, field in form.tags if tag == "input" and field.get("name") == "after_ms"]
-    fields = {"name": "welcome", "title": "Welcome", "language": "en", "was": "en", "after_ms": seen_ms or ""}
+    (seen_ms,) = [
+        field["value"] for tag, field in form.tags if tag == "input" and field.get("name") == "base_version_ms"
+    ]
+    fields = {
+        "name": "welcome",
+        "title": "Welcome",
+        "language": "en",
+        "base_language": "en",
+        "base_version_ms": seen_ms or "",
+    }
     assert (await member.post_form(PATH, text="Newer.", note="shorter", **fields)).status == 303
     late = parse_page(await member.post_form(PATH, text="Late <i>one</i>.", **fields), 400)
     assert "Someone saved a newer version" in late.text
-    (now_ms,) = [field["value"] for tag, field in late.tags if tag == "input" and field.get("name") == "after_ms"]
-    assert (await member.post_form(PATH, text="Late.", **{**fields, "after_ms": now_ms or ""})).status == 303
+    (now_ms,) = [
+        field["value"] for tag, field in late.tags if tag == "input" and field.get("name") == "base_version_ms"
+    ]
+    assert (await member.post_form(PATH, text="Late.", **{**fields, "base_version_ms": now_ms or ""})).status == 303
     assert "Late." in parse_page(await node.get("/guides/welcome")).text
     assert "You are viewing an older version." in parse_page(await node.get("/guides/welcome?version=1")).text
     assert (await member.post_form(f"{PATH}/remove", name="welcome", language="en")).status == 303
@@ -91,7 +102,7 @@ async def test_editor_publishes_edits_and_removes_a_guide(
 
 
 async def test_members_only_guide_is_hidden_from_guests(node: RunningNode, member: AdminSession, editor: None) -> None:
-    fields = {"title": f"Inside {HOSTILE_TEXT[:60]}", "text": HOSTILE_TEXT, "language": "en", "for_members": "1"}
+    fields = {"title": f"Inside {HOSTILE_TEXT[:60]}", "text": HOSTILE_TEXT, "language": "en", "members_only": "1"}
     response = await member.post_form(PATH, **fields)
     location = response.headers["Location"]
     assert "Inside" in parse_page(await member.get("/guides")).text
@@ -106,18 +117,18 @@ async def test_brand_logo_appears_only_on_licensed_products(node: RunningNode, m
     await node.perform(inventory_operations.add_listing, sku="loaf", listing={"title": "Loaf", "brand": "Valley Bread"})
     location = f"/listing/{core.member_id.hex()}/loaf"
     await node.perform(
-        brands.set_brand, name="Valley Bread", text="Baked here.", guide="bread", mark="https://v.example/m"
+        rpc(SetBrand), name="Valley Bread", description="Baked here.", guide="bread", logo_url="https://v.example/m"
     )
     assert "Co-op brand" not in parse_page(await node.get(location)).text
     assert "you have no license for this product" in parse_page(await member.get(location)).text
-    await node.perform(brands.grant_brand_license, brand="Valley Bread", member=core.member_id.hex())
+    await node.perform(rpc(GrantBrandLicense), brand="Valley Bread", member=core.member_id.hex())
     page = parse_page(await node.get(location))
     assert "Valley Bread Co-op brand" in page.text
-    (logo,) = [src for src in page.attribute_values("img", "src") if src.startswith("/brands/valley-bread/mark?v=")]
+    (logo,) = [src for src in page.attribute_values("img", "src") if src.startswith("/brands/valley-bread/logo?v=")]
     cache_remote_image(node, "https://v.example/m", THUMBNAIL_SIZE_PX)
     assert (await node.get(logo)).text == "https://v.example/m"
     about = parse_page(await node.get("/guides"))
     assert "Baked here." in about.text
     assert "Licensed to: anna" in about.text
     assert "/guides/bread" in about.attribute_values("a", "href")
-    assert (await node.get("/brands/none/mark")).status == 404
+    assert (await node.get("/brands/none/logo")).status == 404

@@ -1,0 +1,261 @@
+"""Requests and results of the RPC operations on the co-op, its members and this member's keys."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import MemberSchema
+from coopnode.common.rpc import RpcRequest
+
+# Creating and joining a co-op
+
+
+class CreatedCoop(Struct):
+    """A new co-op and its founder."""
+
+    coop: str
+    coop_id: str
+    member: str
+
+
+class CreateCoop(RpcRequest[CreatedCoop], tag="coop.create"):
+    """Create a co-op with this member as its founder."""
+
+    name: str
+    charter: str = "worker"
+
+
+class CreatedInvitation(Struct):
+    """A new invitation."""
+
+    invitation: str
+    uses: int
+    days: int
+    endpoints: list[str]
+    admission: str
+    """How the co-op admits members: "invitation" or "vote"."""
+    is_loopback_only: bool
+    """Whether the endpoints can be reached only from this machine."""
+
+
+class CreateInvitation(RpcRequest[CreatedInvitation], tag="coop.invite"):
+    """Create an invitation. The endpoints default to this node's URLs."""
+
+    uses: int = 1
+    days: int = 14
+    endpoints: list[str] | None = None
+
+
+class JoinResult(Struct):
+    """The co-op that this node has joined or applied to."""
+
+    coop: str
+    coop_id: str
+    member_count: int
+    block: int
+    state: Literal["member", "applied"]
+    admission: str
+
+
+class JoinCoop(RpcRequest[JoinResult], tag="coop.join"):
+    """Fetch and verify a co-op's chain, then apply for membership."""
+
+    is_long_running = True
+
+    invitation: str
+    associate: bool = False
+    """Whether to apply without voting rights."""
+
+
+class CoopView(Struct):
+    """The co-op's identity, policy and members."""
+
+    coop: str
+    coop_id: str
+    block: int
+    state_hash: str
+    policy: dict[str, int | str]
+    members: list[MemberSchema]
+
+
+class GetCoop(RpcRequest[CoopView], tag="coop.show"):
+    """Return the co-op's identity, policy and members."""
+
+
+# Publishing safeguards
+
+
+class ForcePublish(RpcRequest[PublishResult], tag="publish"):
+    """Publish even though too few members have responded since startup."""
+
+
+class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
+    """Resume publishing after another node with the same keys was detected."""
+
+
+# Membership
+
+
+class MembershipApplication(Struct):
+    """A pending membership application."""
+
+    member: str
+    name: str
+    updated_at_ms: int
+    is_associate: bool
+    invited_by: str | None
+    unmet_criteria: list[str]
+
+
+class ApplicationList(Struct):
+    """The pending applications, and how the co-op admits members."""
+
+    admission: str
+    applications: list[MembershipApplication]
+
+
+class ListApplications(RpcRequest[ApplicationList], tag="coop.applications"):
+    """List the pending membership applications."""
+
+
+class AttestationView(Struct):
+    """This member's attestation that another meets a criterion."""
+
+    member: str
+    name: str
+    criterion: str
+    question: str
+    until_ms: int
+
+
+class AttestMember(RpcRequest[AttestationView], tag="coop.attest"):
+    """Attest that a member or applicant meets a membership criterion."""
+
+    member: str
+    criterion: str
+    until_ms: int
+    """0 revokes the attestation."""
+    reason: str = ""
+
+
+class MembershipChange(Struct):
+    """A change to this member's status that takes effect with the next block."""
+
+    coop: str
+
+
+class LeaveCoop(RpcRequest[MembershipChange], tag="coop.leave"):
+    """Leave the co-op."""
+
+    reason: str = ""
+
+
+class ReactivateMembership(RpcRequest[MembershipChange], tag="coop.reactivate"):
+    """Reactivate this dormant member."""
+
+
+class ReconveneStatus(Struct):
+    """How many members have called to replace the tellers."""
+
+    calls: int
+    required_calls: int
+    grace_period_ms: int
+    """How long the tellers have to return once there are enough calls."""
+
+
+class CallToReconvene(RpcRequest[ReconveneStatus], tag="coop.reconvene"):
+    """Call on the members to continue without the current tellers."""
+
+
+# Keys
+
+KeyState = Literal["valid", "pending", "contested", "replaced"]
+"""A pending key awaits a vote, and a contested one conflicts with another rotation."""
+
+
+class KeyClaim(Struct):
+    """A request for a new key, which another member puts to a vote."""
+
+    text: str
+    fingerprint: str
+
+
+class KeyStatus(Struct):
+    """This node's signing key and whether the co-op accepts it."""
+
+    member: str
+    key: str
+    epoch: int
+    state: KeyState
+    claim: KeyClaim | None
+    """Set if a vote is needed."""
+
+
+class GetKey(RpcRequest[KeyStatus], tag="key.show"):
+    """Return whether the co-op accepts this node's key."""
+
+
+class RotatedKey(Struct):
+    """A new signing key."""
+
+    epoch: int
+    key: str
+    recovery_key: str | None
+    """The new recovery key, if the old one was used."""
+
+
+class RotateKey(RpcRequest[RotatedKey], tag="key.rotate"):
+    """Rotate the signing key. With the recovery key, also replace the rotation and recovery keys."""
+
+    recovery_key: str | None = None
+    passphrase: str | None = None
+
+
+class KeyEncryption(Struct):
+    """Whether the key file is encrypted."""
+
+    is_encrypted: bool
+
+
+class SetKeyPassphrase(RpcRequest[KeyEncryption], tag="key.protect"):
+    """Encrypt the key file with `new_passphrase`, or decrypt it if that is None."""
+
+    passphrase: str | None = None
+    new_passphrase: str | None = None
+
+
+class RecoverySheet(Struct):
+    """The contents of a recovery sheet. The co-op is empty until the member has joined one."""
+
+    name: str
+    member: str
+    recovery_key: str
+    coop: str = ""
+    coop_id: str = ""
+
+
+class GetRecoverySheet(RpcRequest[RecoverySheet], tag="key.recovery_sheet"):
+    """Verify a recovery key and return the contents of its sheet."""
+
+    recovery_key: str
+
+
+class RecoveredIdentity(RecoverySheet):
+    """A recovered member with its new recovery key."""
+
+    claim: KeyClaim | None = None
+    """Set if a vote is needed."""
+
+
+class RecoverKeys(RpcRequest[RecoveredIdentity], tag="key.recover"):
+    """Create new keys for a member who has lost their node. Works only while the node is stopped."""
+
+    invitation: str
+    member: str
+    """A name or ID."""
+    passphrase: str | None = None
+    recovery_key: str | None = None
+    """Without it, the members must approve the new keys by vote."""
