@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, field
 
+from coopnode.common.money import format_minor
 from coopnode.common.schemas import (
     MAX_LIMIT,
     MAX_OFFSET,
@@ -67,6 +68,11 @@ class PriceSchema(ApiResponse, frozen=True, kw_only=True):
     minor: Annotated[int, describe_field("In minor currency units, such as cents.")]
     currency: Annotated[str, describe_field("ISO 4217.")]
     text: Annotated[str, describe_field("Formatted for display: 42.48 EUR.")]
+
+    @classmethod
+    def from_minor(cls, minor: int, currency: str) -> PriceSchema:
+        """Return an amount together with its formatted text."""
+        return cls(minor=minor, currency=currency, text=format_minor(minor, currency))
 
 
 class StockSchema(ApiResponse, frozen=True, kw_only=True):

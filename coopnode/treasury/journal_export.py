@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 from enum import StrEnum
 
-from coopnode.common.money import format_minor
+from coopnode.common.money import format_amount, format_minor
 from coopnode.common.text import escape_csv_formula
 from coopnode.protocol.treasury.journal import INCOME_KINDS, JournalEntry, JournalEntryKind
 
@@ -51,7 +51,7 @@ def export_journal(
         header = f'"{payee}" "{text}"' if export_format is JournalFormat.BEANCOUNT else f"{payee} | {text}"
         lines += [
             f"{_format_date(entry)} * {header}",
-            f"    {TREASURY_ACCOUNT}  {_format_amount(entry)}",
+            f"    {TREASURY_ACCOUNT}  {format_minor(_get_signed_minor(entry), entry.currency)}",
             f"    {CONTRA_ACCOUNTS[entry.kind]}",
             "",
         ]
@@ -63,23 +63,22 @@ def _format_csv(ordered: Iterable[JournalEntry], get_payee: Callable[[JournalEnt
     writer = csv.writer(output, lineterminator="\r\n")
     writer.writerow(("date", "kind", "payee", "amount", "currency", "description"))
     for entry in ordered:
-        amount, _, currency = _format_amount(entry).partition(" ")
         writer.writerow(
             (
                 _format_date(entry),
                 entry.kind.value,
                 escape_csv_formula(get_payee(entry)),
-                amount,
-                currency,
+                format_amount(_get_signed_minor(entry), entry.currency),
+                entry.currency,
                 escape_csv_formula(_get_description(entry)),
             )
         )
     return output.getvalue()
 
 
-def _format_amount(entry: JournalEntry) -> str:
-    """Format the signed change to the treasury balance: "-12.50 EUR"."""
-    return ("" if entry.kind in INCOME_KINDS else "-") + format_minor(entry.amount_minor, entry.currency)
+def _get_signed_minor(entry: JournalEntry) -> int:
+    """Return the change to the treasury balance."""
+    return entry.amount_minor if entry.kind in INCOME_KINDS else -entry.amount_minor
 
 
 def _format_date(entry: JournalEntry) -> str:

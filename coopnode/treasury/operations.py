@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from typing import Any
+from functools import partial
 
-from coopnode.catalog import publication_status
+from coopnode.catalog.publication_status import get_publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.common.errors import InvalidInputError, NodeError, ParseError, truncate_input
 from coopnode.common.money import parse_price
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation, parse_date_ms, parse_member_id
-from coopnode.protocol.catalog.office_records import OfficeTerm
+from coopnode.core.rpc import mutation, parse_date_ms, parse_member_id, query
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.treasury import journal
 from coopnode.protocol.treasury.journal import (
@@ -23,134 +23,110 @@ from coopnode.protocol.treasury.journal import (
     COST_KEY,
     JOURNAL_COLLECTION,
     PASS_THROUGH_KINDS,
-    JournalEntryKind,
+    PER_MEMBER_KINDS,
 )
 from coopnode.protocol.treasury.sales import DAY_MS, to_month
 from coopnode.protocol.treasury.statements import MemberStatement
 from coopnode.storage import Transaction
 from coopnode.treasury import journal_export, reports, statements, views
 from coopnode.treasury.journal_export import JournalFormat
+from coopnode.treasury.rpc_schemas import (
+    ExportJournal,
+    ExportStatements,
+    GetStatement,
+    GetTreasuryReport,
+    MarkStatementPaid,
+    RecordedJournalEntry,
+    RecordJournalEntry,
+    SetNodeCost,
+    StatementReportView,
+    StatementSettlement,
+    TreasuryExport,
+    TreasuryReportView,
+)
 from coopnode.treasury.totals import AccountingPeriod
 
 _PERIOD = re.compile(r"(\d{4})(?:-(\d{2}))?", re.ASCII)
 
 
-def show_treasury(tx: Transaction, context: NodeContext, *, period: str = "") -> tuple[Json, PostCommit]:
-    """Return the treasury report for a year (2026) or month (2026-12). Defaults to this year."""
-    months = parse_period(period, context.env.now_ms())
-    return views.serialize_treasury_report(tx, context, months) | {
-        "is_treasurer": is_treasurer(tx, context)
-    }, PostCommit()
+def get_treasury_report(tx: Transaction, context: NodeContext, request: GetTreasuryReport) -> TreasuryReportView:
+    """Return the treasury report for a year or month."""
+    return views.build_report_view(tx, context, parse_period(request.period, context.env.now_ms()))
 
 
 def record_journal_entry(
-    tx: Transaction, context: NodeContext, /, *, kind: str, amount: str, **typed: str
-) -> tuple[Json, PostCommit]:
-    """Record a journal entry from user input. Treasurer only. Raises InvalidInputError.
-
-    Optional fields: `currency`; `member` (hex) or `name`; `period` of a fee or refund ("2026-12", "2026"); `vote` (ID
-    prefix of the approving poll); `text`; `link`; `day` of the transfer; `until` (last day a sponsor is displayed).
-    """
+    tx: Transaction, context: NodeContext, request: RecordJournalEntry
+) -> tuple[RecordedJournalEntry, PostCommit]:
+    """Record a journal entry. Raises NodeError unless this member is the treasurer and the entry is valid."""
     _require_treasurer(tx, context)
-    value = _parse_journal_input(
-        tx, context, kind, amount, {name: text.strip() for name, text in typed.items() if text}
-    )
+    record = _build_journal_record(tx, context, request)
     key = f"{context.env.now_ms():013}-{context.env.random_bytes(4).hex()}"
-    post_commit = own_records.publish_records(tx, context, [(JOURNAL_COLLECTION, key.encode(), value)])
-    return {"key": key, **publication_status.legacy_publication_status(tx, context)}, post_commit
+    post_commit = own_records.publish_records(tx, context, [(JOURNAL_COLLECTION, key.encode(), record)])
+    return RecordedJournalEntry(get_publication_status(tx, context), key), post_commit
 
 
-def show_statement(
-    tx: Transaction, context: NodeContext, *, period: str = "", member: str = ""
-) -> tuple[Json, PostCommit]:
-    """Return a member's monthly statement and all balances. Defaults to the last complete month.
-
-    *member* is a hex ID, or "" for this member.
-    """
-    member_id = parse_member_id(member) if member else context.member_id
-    report = statements.serialize_statements(
-        tx, context, _parse_statement_period(period, context.env.now_ms()), member_id
-    )
-    return report | {"is_treasurer": is_treasurer(tx, context)}, PostCommit()
+def get_statement(tx: Transaction, context: NodeContext, request: GetStatement) -> StatementReportView:
+    """Return a member's monthly statement and all balances."""
+    member_id = parse_member_id(request.member) if request.member else context.member_id
+    period = _parse_statement_period(request.period, context.env.now_ms())
+    return statements.build_statement_report(tx, context, period, member_id)
 
 
-def export_statements(tx: Transaction, context: NodeContext, *, period: str = "") -> tuple[Json, PostCommit]:
+def export_statements(tx: Transaction, context: NodeContext, request: ExportStatements) -> TreasuryExport:
     """Return all members' statements as CSV."""
-    return {
-        "text": statements.export_statements_csv(tx, context, _parse_statement_period(period, context.env.now_ms()))
-    }, PostCommit()
+    period = _parse_statement_period(request.period, context.env.now_ms())
+    return TreasuryExport(statements.export_statements_csv(tx, context, period))
 
 
 def mark_statement_paid(
-    tx: Transaction, context: NodeContext, *, member: str, period: str = "", currency: str = "", seen: str = ""
-) -> tuple[Json, PostCommit]:
-    """Record that a member's monthly statement was settled. Treasurer only.
-
-    *seen* is the open amount shown to the user ("-12.50 EUR"). If it has changed since, nothing is recorded.
-    """
+    tx: Transaction, context: NodeContext, request: MarkStatementPaid
+) -> tuple[StatementSettlement, PostCommit]:
+    """Record the journal entries that settle a member's monthly statement."""
     _require_treasurer(tx, context)
-    months, member_id = _parse_statement_period(period, context.env.now_ms()), parse_member_id(member)
-    if months.first != months.last:
+    period, member_id = _parse_statement_period(request.period, context.env.now_ms()), parse_member_id(request.member)
+    if period.first != period.last:
         raise InvalidInputError("A statement covers one month. Specify it like 2026-12.")
-    currency = (currency.strip() or context.config.currency).upper()
-    statement = statements.load_statements(tx, context, months).statements.get((member_id, currency), MemberStatement())
+    currency = _resolve_currency(context, request.currency)
+    statement = statements.load_statements(tx, context, period).statements.get((member_id, currency), MemberStatement())
     if not statement.get_settlement_entries():
         raise InvalidInputError("This statement has no outstanding balance.")
-    text = views.serialize_signed_money(statement.outstanding_minor, currency)["text"]
-    if seen and seen != text:
+    if request.expected_minor not in (None, statement.outstanding_minor):
         raise InvalidInputError(
             "This statement has changed since you viewed it. Nothing was recorded; review it and try again."
         )
-    common_fields = {"at_ms": context.env.now_ms(), "currency": currency, "member": member_id, "month": months.last}
+    fields = {"at_ms": context.env.now_ms(), "currency": currency, "member": member_id, "month": period.last}
     # The key includes the entry count, so a double submit before publication records only once.
-    key = f"bill/{months.last}/{currency}/{member_id.hex()}/{statement.entry_count}"
+    key = f"statement/{period.last}/{currency}/{member_id.hex()}/{statement.entry_count}"
     rows = [
-        (
-            JOURNAL_COLLECTION,
-            f"{key}/{kind}".encode(),
-            common_fields | {"kind": kind.value, "amount_minor": amount_minor},
-        )
+        (JOURNAL_COLLECTION, f"{key}/{kind}".encode(), fields | {"kind": kind.value, "amount_minor": amount_minor})
         for kind, amount_minor in statement.get_settlement_entries()
     ]
     post_commit = own_records.publish_records(tx, context, rows)
-    return {"settled": text, **publication_status.legacy_publication_status(tx, context)}, post_commit
+    amount = PriceSchema.from_minor(statement.outstanding_minor, currency)
+    return StatementSettlement(get_publication_status(tx, context), amount), post_commit
 
 
-def report_node_cost(
-    tx: Transaction, context: NodeContext, *, amount: str, currency: str = "", text: str = ""
-) -> tuple[Json, PostCommit]:
-    """Publish this node's total monthly running cost. "" or 0 removes it."""
-    cost = _parse_money(amount or "0", currency.strip() or context.config.currency, "monthly_minor")
-    value = cost | ({"text": text.strip()} if text.strip() else {}) if cost["monthly_minor"] else None
-    return publication_status.legacy_publication_status(tx, context), own_records.publish_records(
-        tx, context, [(COST_COLLECTION, COST_KEY, value)]
+def set_node_cost(tx: Transaction, context: NodeContext, request: SetNodeCost) -> tuple[PublishResult, PostCommit]:
+    """Publish or remove this node's monthly running cost."""
+    currency = _resolve_currency(context, request.currency)
+    monthly_minor = _parse_amount(request.amount or "0", currency)
+    record: Json = {"monthly_minor": monthly_minor, "currency": currency}
+    if description := request.description.strip():
+        record["text"] = description
+    post_commit = own_records.publish_records(
+        tx, context, [(COST_COLLECTION, COST_KEY, record if monthly_minor else None)]
     )
+    return PublishResult(get_publication_status(tx, context)), post_commit
 
 
-def export_treasury_journal(
-    tx: Transaction, context: NodeContext, *, form: str = JournalFormat.HLEDGER, period: str = ""
-) -> tuple[Json, PostCommit]:
+def export_journal(tx: Transaction, context: NodeContext, request: ExportJournal) -> TreasuryExport:
     """Export the journal for hledger or Beancount, or as CSV."""
-    if form not in set(JournalFormat):
-        raise InvalidInputError(
-            "Unknown export format. Choose one of: {journalformat}.", journalformat=", ".join(JournalFormat)
-        )
-    report, catalog = (
-        reports.build_treasury_report(tx, context, parse_period(period, context.env.now_ms())),
-        CatalogReader(tx, context),
-    )
+    if request.format not in set(JournalFormat):
+        raise InvalidInputError("Unknown export format. Choose one of: {formats}.", formats=", ".join(JournalFormat))
+    report = reports.build_treasury_report(tx, context, parse_period(request.period, context.env.now_ms()))
     entries = [posted.entry for posted in report.entries]
-    return {
-        "text": journal_export.export_journal(
-            entries, JournalFormat(form), lambda entry: views.get_payee_name(entry, catalog)
-        )
-    }, PostCommit()
-
-
-def is_treasurer(tx: Transaction, context: NodeContext) -> bool:
-    """Return whether this member currently holds the treasurer's office."""
-    now_ms = context.env.now_ms()
-    return any(first_ms <= now_ms <= last_ms for first_ms, last_ms in _get_own_terms(tx, context))
+    get_payee = partial(views.get_payee_name, catalog=CatalogReader(tx, context))
+    return TreasuryExport(journal_export.export_journal(entries, JournalFormat(request.format), get_payee))
 
 
 def parse_period(text: str, now_ms: int) -> AccountingPeriod:
@@ -171,7 +147,7 @@ def parse_period(text: str, now_ms: int) -> AccountingPeriod:
 
 
 def _require_treasurer(tx: Transaction, context: NodeContext) -> None:
-    if not is_treasurer(tx, context):
+    if not reports.is_treasurer(tx, context):
         raise NodeError(
             "Only the treasurer can record journal entries. To elect one, run `coopnode vote propose --elect "
             "treasurer`."
@@ -187,54 +163,51 @@ def _parse_statement_period(text: str, now_ms: int) -> AccountingPeriod:
     return AccountingPeriod(previous, previous)
 
 
-def _parse_journal_input(
-    tx: Transaction, context: NodeContext, kind: str, amount: str, fields: Mapping[str, str]
-) -> Json:
+def _build_journal_record(tx: Transaction, context: NodeContext, request: RecordJournalEntry) -> Json:
     """Build a journal record from user input. Raises InvalidInputError."""
-    now_ms = context.env.now_ms()
-    value: Json = {"kind": kind, "at_ms": now_ms}
-    value |= _parse_money(amount, fields.get("currency") or context.config.currency, "amount_minor")
-    value |= {name: fields[name] for name in ("name", "description", "url") if fields.get(name)}
-    if fields.get("member"):
-        value["member"] = parse_member_id(fields["member"])
-    elif kind in (JournalEntryKind.FEE, JournalEntryKind.PATRONAGE_REFUND, *PASS_THROUGH_KINDS):
+    now_ms, currency = context.env.now_ms(), _resolve_currency(context, request.currency)
+    texts = {"name": request.name, "description": request.description, "url": request.url}
+    record: Json = {"kind": request.kind, "at_ms": now_ms, "currency": currency}
+    record["amount_minor"] = _parse_amount(request.amount, currency)
+    record |= {name: text.strip() for name, text in texts.items() if text.strip()}
+    if member := request.member.strip():
+        record["member"] = parse_member_id(member)
+    elif request.kind in PER_MEMBER_KINDS:
         raise InvalidInputError("Select a member. Fees, patronage refunds and statements are recorded per member.")
-    if kind in PASS_THROUGH_KINDS and not fields.get("period"):
+    if request.period.strip():
+        record["month"] = parse_period(request.period, now_ms).last
+    elif request.kind in PASS_THROUGH_KINDS:
         raise InvalidInputError("Specify the month of the statement, which may differ from the payment date.")
-    if fields.get("day"):
-        if parse_date_ms(fields["day"]) > now_ms:
+    if request.date.strip():
+        if parse_date_ms(request.date) > now_ms:
             raise InvalidInputError("The date cannot be in the future.")
-        value["at_ms"] = min(now_ms, parse_date_ms(fields["day"]) + DAY_MS // 2)
-    if fields.get("until"):
-        value["until_ms"] = parse_date_ms(fields["until"]) + DAY_MS - 1
-    if fields.get("period"):
-        value["month"] = parse_period(fields["period"], now_ms).last
-    if fields.get("vote"):
-        value["poll"] = _find_spending_poll(tx, context, fields["vote"])
-    if not value.get("url", "https://").startswith(("https://", "http://")):
+        record["at_ms"] = min(now_ms, parse_date_ms(request.date) + DAY_MS // 2)
+    if request.until.strip():
+        record["until_ms"] = parse_date_ms(request.until) + DAY_MS - 1
+    if proposal := request.proposal.strip():
+        record["poll"] = _find_spending_poll(tx, context, proposal)
+    if not record.get("url", "https://").startswith(("https://", "http://")):
         raise InvalidInputError("The link must start with https://.")
-    if not any(first_ms <= value["at_ms"] <= last_ms for first_ms, last_ms in _get_own_terms(tx, context)):
+    if not reports.is_treasurer(tx, context, record["at_ms"]):
         raise InvalidInputError(
             "You were not the treasurer on that date. The treasurer at the time must record this entry."
         )
     try:
-        journal.parse_journal_entry(value)
+        journal.parse_journal_entry(record)
     except ProtocolError as error:
         raise InvalidInputError(
             "Invalid journal entry: {detail}.", detail=error.detail, code=error.reason.value
         ) from error
-    return value
+    return record
 
 
-def _get_own_terms(tx: Transaction, context: NodeContext) -> list[OfficeTerm]:
-    membership = context.membership
-    return [] if membership is None else reports.get_treasurer_terms(tx, membership).get(context.member_id, [])
+def _resolve_currency(context: NodeContext, text: str) -> str:
+    return (text.strip() or context.config.currency).upper()
 
 
-def _parse_money(amount: str, currency: str, field: str) -> dict[str, Any]:
-    currency = currency.upper()
+def _parse_amount(text: str, currency: str) -> int:
     try:
-        return {field: parse_price(amount, currency), "currency": currency}
+        return parse_price(text, currency)
     except ParseError as error:
         raise InvalidInputError("{reason:sentence}", reason=error) from error
 
@@ -252,11 +225,11 @@ def _find_spending_poll(tx: Transaction, context: NodeContext, prefix: str) -> b
 
 
 OPERATIONS = (
-    LegacyOperation("treasury.show", show_treasury, is_read_only=True),
-    LegacyOperation("treasury.book", record_journal_entry),
-    LegacyOperation("treasury.bill", show_statement, is_read_only=True),
-    LegacyOperation("treasury.bills", export_statements, is_read_only=True),
-    LegacyOperation("treasury.settle", mark_statement_paid),
-    LegacyOperation("treasury.cost", report_node_cost),
-    LegacyOperation("treasury.export", export_treasury_journal, is_read_only=True),
+    query(GetTreasuryReport, get_treasury_report),
+    mutation(RecordJournalEntry, record_journal_entry),
+    query(GetStatement, get_statement),
+    query(ExportStatements, export_statements),
+    mutation(MarkStatementPaid, mark_statement_paid),
+    mutation(SetNodeCost, set_node_cost),
+    query(ExportJournal, export_journal),
 )

@@ -142,6 +142,15 @@ def get_treasurer_terms(tx: Transaction, membership: CoopMembership) -> dict[byt
     return offices.get_terms(tx, membership, TREASURER_OFFICE)
 
 
+def is_treasurer(tx: Transaction, context: NodeContext, at_ms: int | None = None) -> bool:
+    """Return whether this member holds the treasurer's office at a time, by default now."""
+    if context.membership is None:
+        return False
+    at_ms = context.env.now_ms() if at_ms is None else at_ms
+    terms = get_treasurer_terms(tx, context.membership).get(context.member_id, [])
+    return any(first_ms <= at_ms <= last_ms for first_ms, last_ms in terms)
+
+
 def _filter_totals(reconciliation: AccountReconciliation, currency: str) -> dict[bytes, MemberTotals]:
     return {
         member_id: totals

@@ -8,24 +8,32 @@ from __future__ import annotations
 import csv
 import io
 from collections import defaultdict
-from collections.abc import Iterator
+
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.schemas import Json
+from coopnode.catalog.schemas import PriceSchema
+from coopnode.common.money import format_amount
 from coopnode.common.text import escape_csv_formula
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.scope import ReplicaMode
 from coopnode.protocol.treasury import statements
-from coopnode.protocol.treasury.accounts import BilledAmounts
 from coopnode.protocol.treasury.sales import to_month
-from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementRun
+from coopnode.protocol.treasury.statements import StatementRun
 from coopnode.storage import Transaction
 from coopnode.treasury import reports
+from coopnode.treasury.rpc_schemas import (
+    CounterpartyTotalsView,
+    CurrencyStatementsView,
+    DetailedStatementView,
+    MemberStatementView,
+    StatementReportView,
+)
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
-from coopnode.treasury.views import serialize_signed_money
+from coopnode.treasury.views import build_discrepancy_view
 
 STATEMENT_AMOUNTS = ("sold", "sales_credits", "bought", "purchase_credits", "fee", "balance", "outstanding")
-"""The amounts shown on a statement."""
+"""The amount columns of the CSV export."""
 
 
 def load_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> StatementRun:
@@ -38,100 +46,90 @@ def load_statements(tx: Transaction, context: NodeContext, period: AccountingPer
     )
 
 
-def serialize_statements(tx: Transaction, context: NodeContext, period: AccountingPeriod, member_id: bytes) -> Json:
+def build_statement_report(
+    tx: Transaction, context: NodeContext, period: AccountingPeriod, member_id: bytes
+) -> StatementReportView:
     """Return one member's statements by counterparty, plus every member's totals."""
-    statement_run, catalog = load_statements(tx, context, period), CatalogReader(tx, context)
-    currencies = sorted({currency for _, currency in statement_run.statements})
-    return {
-        "first": period.first,
-        "last": period.last,
-        "is_over": period.last < to_month(context.env.now_ms()),
-        "is_central": statements.is_central_billing_enabled(context.require_membership().roster.policy),
-        # A light replica lacks other members' records, so its totals are incomplete.
-        "is_whole": context.scope.replica is not ReplicaMode.LIGHT,
-        "member": member_id.hex(),
-        "member_name": catalog.get_member_name(member_id),
-        "bills": [
-            _serialize_statement(statement, currency)
-            | {"partners": list(_iter_counterparties(statement_run, member_id, currency, catalog))}
-            for (statement_member_id, currency), statement in statement_run.statements.items()
-            if statement_member_id == member_id
+    run, catalog = load_statements(tx, context, period), CatalogReader(tx, context)
+    rows = _build_statement_views(run, catalog)
+    return StatementReportView(
+        first_month=period.first,
+        last_month=period.last,
+        has_ended=period.last < to_month(context.env.now_ms()),
+        is_central_billing_enabled=statements.is_central_billing_enabled(context.require_membership().roster.policy),
+        is_complete=context.scope.replica is not ReplicaMode.LIGHT,
+        is_treasurer=reports.is_treasurer(tx, context),
+        member=member_id.hex(),
+        member_name=catalog.get_member_name(member_id),
+        statements=[
+            DetailedStatementView(
+                **asdict(row), counterparties=_list_counterparties(run, member_id, row.currency, catalog)
+            )
+            for row in rows
+            if row.member == member_id.hex()
         ],
-        "currencies": [
-            {
-                "currency": currency,
-                "coop": serialize_signed_money(statement_run.coop_fees.get(currency, 0), currency),
-                "members": _serialize_members(statement_run, currency, catalog),
-            }
-            for currency in currencies
+        currencies=[
+            CurrencyStatementsView(
+                currency=currency,
+                coop_fees=PriceSchema.from_minor(run.coop_fees.get(currency, 0), currency),
+                members=[row for row in rows if row.currency == currency],
+            )
+            for currency in sorted({row.currency for row in rows})
         ],
-        "rests": [_serialize_discrepancy(statement, catalog) for statement in statement_run.discrepancies],
-    }
+        discrepancies=[
+            build_discrepancy_view(trade, trade.seller_report.net_minor, trade.buyer_report.net_minor, catalog)
+            for trade in run.discrepancies
+        ],
+    )
 
 
 def export_statements_csv(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> str:
     """Return all members' statements as CSV."""
-    report, output = serialize_statements(tx, context, period, context.member_id), io.StringIO()
+    output = io.StringIO()
     writer = csv.writer(output, lineterminator="\r\n")
     writer.writerow(("member", "name", "currency", *STATEMENT_AMOUNTS))
-    for section in report["currencies"]:
-        for row in section["members"]:
-            amounts = (row[name]["text"].partition(" ")[0] for name in STATEMENT_AMOUNTS)
-            writer.writerow((row["member"], escape_csv_formula(row["member_name"]), section["currency"], *amounts))
+    for row in _build_statement_views(load_statements(tx, context, period), CatalogReader(tx, context)):
+        amounts = (format_amount(getattr(row, name).minor, row.currency) for name in STATEMENT_AMOUNTS)
+        writer.writerow((row.member, escape_csv_formula(row.member_name), row.currency, *amounts))
     return output.getvalue()
 
 
-def _serialize_statement(statement: MemberStatement, currency: str) -> Json:
-    return {"currency": currency} | {
-        name: serialize_signed_money(getattr(statement, f"{name}_minor"), currency) for name in STATEMENT_AMOUNTS
-    }
-
-
-def _serialize_members(statement_run: StatementRun, currency: str, catalog: CatalogReader) -> list[Json]:
+def _build_statement_views(run: StatementRun, catalog: CatalogReader) -> list[MemberStatementView]:
+    """Return all statements, sorted by currency and member name."""
     rows = [
-        {
-            "member": member_id.hex(),
-            "member_name": catalog.get_member_name(member_id),
-            **_serialize_statement(statement, currency),
-        }
-        for (member_id, row_currency), statement in statement_run.statements.items()
-        if row_currency == currency
+        MemberStatementView(
+            member=member_id.hex(),
+            member_name=catalog.get_member_name(member_id),
+            currency=currency,
+            sold=PriceSchema.from_minor(statement.sold_minor, currency),
+            sales_credits=PriceSchema.from_minor(statement.sales_credits_minor, currency),
+            bought=PriceSchema.from_minor(statement.bought_minor, currency),
+            purchase_credits=PriceSchema.from_minor(statement.purchase_credits_minor, currency),
+            fee=PriceSchema.from_minor(statement.fee_minor, currency),
+            balance=PriceSchema.from_minor(statement.balance_minor, currency),
+            outstanding=PriceSchema.from_minor(statement.outstanding_minor, currency),
+        )
+        for (member_id, currency), statement in run.statements.items()
     ]
-    return sorted(rows, key=lambda row: (row["member_name"], row["member"]))
+    return sorted(rows, key=lambda row: (row.currency, row.member_name, row.member))
 
 
-def _iter_counterparties(
-    statement_run: StatementRun, member_id: bytes, currency: str, catalog: CatalogReader
-) -> Iterator[Json]:
-    """Yield a member's sales and purchases per counterparty, net of credits."""
+def _list_counterparties(
+    run: StatementRun, member_id: bytes, currency: str, catalog: CatalogReader
+) -> list[CounterpartyTotalsView]:
+    """Return a member's sales and purchases per counterparty, net of credits."""
     totals: defaultdict[bytes, list[int]] = defaultdict(lambda: [0, 0])
-    for line in statement_run.lines:
+    for line in run.lines:
         if line.currency == currency and member_id in (line.seller, line.buyer):
             is_sold = line.seller == member_id
-            totals[line.buyer if is_sold else line.seller][not is_sold] += (
-                line.billed.charged_minor - line.billed.credited_minor
-            )
-    for counterparty, (sold_minor, bought_minor) in sorted(
-        totals.items(), key=lambda row: (catalog.get_member_name(row[0]), row[0])
-    ):
-        amounts = {
-            "sold": serialize_signed_money(sold_minor, currency),
-            "bought": serialize_signed_money(bought_minor, currency),
-        }
-        yield {"member": counterparty.hex(), "member_name": catalog.get_member_name(counterparty), **amounts}
-
-
-def _serialize_discrepancy(discrepancy: StatementDiscrepancy, catalog: CatalogReader) -> Json:
-    return {
-        "month": discrepancy.month,
-        "seller": discrepancy.seller.hex(),
-        "seller_name": catalog.get_member_name(discrepancy.seller),
-        "buyer": discrepancy.buyer.hex(),
-        "buyer_name": catalog.get_member_name(discrepancy.buyer),
-        "sold": _serialize_net_amount(discrepancy.seller_report, discrepancy.currency),
-        "bought": _serialize_net_amount(discrepancy.buyer_report, discrepancy.currency),
-    }
-
-
-def _serialize_net_amount(billed: BilledAmounts, currency: str) -> Json:
-    return serialize_signed_money(billed.charged_minor - billed.credited_minor, currency)
+            totals[line.buyer if is_sold else line.seller][not is_sold] += line.billed.net_minor
+    rows = [
+        CounterpartyTotalsView(
+            member=counterparty.hex(),
+            member_name=catalog.get_member_name(counterparty),
+            sold=PriceSchema.from_minor(sold_minor, currency),
+            bought=PriceSchema.from_minor(bought_minor, currency),
+        )
+        for counterparty, (sold_minor, bought_minor) in totals.items()
+    ]
+    return sorted(rows, key=lambda row: (row.member_name, row.member))

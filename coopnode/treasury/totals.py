@@ -89,9 +89,9 @@ class LedgerSnapshot:
         reconciliation = AccountReconciliation(
             {key: member_totals for key, member_totals in totals.items() if member_totals != MemberTotals()},
             tuple(
-                reconciliation
+                discrepancy
                 for trade in sorted(discrepancies)
-                if (reconciliation := self._get_discrepancy(*trade)) is not None
+                if (discrepancy := self._get_discrepancy(*trade)) is not None
             ),
             dict(fees),
         )

@@ -1,43 +1,64 @@
-"""JSON views of the treasury for the admin pages, API and CLI."""
+"""Build the treasury report for the admin pages and the CLI."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.money import format_minor
-from coopnode.common.schemas import Json
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.core.context import NodeContext
 from coopnode.protocol.catalog.scope import ReplicaMode
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.treasury.accounts import AccountDiscrepancy, MemberTotals, SalesTotal
-from coopnode.protocol.treasury.journal import INCOME_KINDS, PASS_THROUGH_KINDS, JournalEntry, JournalEntryKind
+from coopnode.protocol.treasury.journal import (
+    INCOME_KINDS,
+    PASS_THROUGH_KINDS,
+    PER_MEMBER_KINDS,
+    JournalEntry,
+    JournalSummary,
+)
+from coopnode.protocol.treasury.refunds import REFUND_BASIS_PARAMETER
 from coopnode.protocol.treasury.sales import to_month
+from coopnode.protocol.treasury.statements import StatementDiscrepancy
 from coopnode.storage import Transaction
 from coopnode.treasury import reports
 from coopnode.treasury.reports import PostedEntry, TreasuryReport
+from coopnode.treasury.rpc_schemas import (
+    ApprovedSpendingView,
+    CurrencyReportView,
+    JournalEntryView,
+    MemberTotalsView,
+    NodeCostsView,
+    TradeDiscrepancyView,
+    TreasuryMonthView,
+    TreasuryReportView,
+)
 from coopnode.treasury.totals import AccountingPeriod
 
+_EMPTY_SUMMARY = JournalSummary(0, {}, {}, {}, (), {})
 
-def serialize_treasury_report(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> Json:
-    """Return the treasury report for a period as JSON."""
+
+def build_report_view(tx: Transaction, context: NodeContext, period: AccountingPeriod) -> TreasuryReportView:
+    """Return the treasury report for a period."""
     report, catalog = reports.build_treasury_report(tx, context, period), CatalogReader(tx, context)
     roster = context.require_membership().roster
-    return {
-        "first": period.first,
-        "last": period.last,
-        "fee_bp": parameters.get_int_parameter(roster.policy, "fee_bp"),
-        "refund_key": parameters.get_choice_parameter(roster.policy, "refund_key"),
-        "members": len(roster.current),
-        # A light replica lacks other members' records, so its totals are incomplete.
-        "is_whole": context.scope.replica is not ReplicaMode.LIGHT,
-        "currencies": [
-            _serialize_currency(report, currency, catalog, context.member_id) for currency in report.currencies
+    return TreasuryReportView(
+        first_month=period.first,
+        last_month=period.last,
+        fee_bp=parameters.get_int_parameter(roster.policy, "fee_bp"),
+        refund_basis=parameters.get_choice_parameter(roster.policy, REFUND_BASIS_PARAMETER),
+        member_count=len(roster.current),
+        is_complete=context.scope.replica is not ReplicaMode.LIGHT,
+        is_treasurer=reports.is_treasurer(tx, context),
+        currencies=[
+            _build_currency_view(report, currency, catalog, context.member_id) for currency in report.currencies
         ],
-        "differences": [
-            _serialize_discrepancy(discrepancy, catalog) for discrepancy in report.reconciliation.discrepancies
+        discrepancies=[
+            build_discrepancy_view(trade, _get_reported_minor(trade.sold), _get_reported_minor(trade.bought), catalog)
+            for trade in report.reconciliation.discrepancies
         ],
-    }
+    )
 
 
 def get_payee_name(entry: JournalEntry, catalog: CatalogReader) -> str:
@@ -49,64 +70,66 @@ def get_payee_name(entry: JournalEntry, catalog: CatalogReader) -> str:
     )
 
 
-def serialize_signed_money(amount_minor: int, currency: str) -> Json:
-    """Serialize an amount, which may be negative."""
-    return {"minor": amount_minor, "currency": currency, "text": format_minor(amount_minor, currency)}
-
-
-def _serialize_currency(report: TreasuryReport, currency: str, catalog: CatalogReader, own_member_id: bytes) -> Json:
-    summary, refund = report.summaries.get(currency), report.refunds.get(currency)
-    # Pass-through payments between members are neither income nor expenses.
-    totals_by_kind = (
-        {}
-        if summary is None
-        else {
-            kind: amount_minor
-            for kind, amount_minor in summary.totals_by_kind.items()
-            if kind not in PASS_THROUGH_KINDS
-        }
+def build_discrepancy_view(
+    trade: AccountDiscrepancy | StatementDiscrepancy,
+    sold_minor: int | None,
+    bought_minor: int | None,
+    catalog: CatalogReader,
+) -> TradeDiscrepancyView:
+    """Return a discrepancy with the amounts that seller and buyer report. None means no report."""
+    return TradeDiscrepancyView(
+        month=trade.month,
+        seller=trade.seller.hex(),
+        seller_name=catalog.get_member_name(trade.seller),
+        buyer=trade.buyer.hex(),
+        buyer_name=catalog.get_member_name(trade.buyer),
+        sold=None if sold_minor is None else PriceSchema.from_minor(sold_minor, trade.currency),
+        bought=None if bought_minor is None else PriceSchema.from_minor(bought_minor, trade.currency),
     )
-    income_minor = sum(amount_minor for kind, amount_minor in totals_by_kind.items() if kind in INCOME_KINDS)
-    node_costs = [amount_minor for amount_minor, row_currency in report.node_costs.values() if row_currency == currency]
+
+
+def _build_currency_view(
+    report: TreasuryReport, currency: str, catalog: CatalogReader, own_member_id: bytes
+) -> CurrencyReportView:
+    price = partial(PriceSchema.from_minor, currency=currency)
+    summary, refund = report.summaries.get(currency, _EMPTY_SUMMARY), report.refunds.get(currency)
+    # Pass-through payments between members are neither income nor expenses.
+    totals_by_kind = {kind: minor for kind, minor in summary.totals_by_kind.items() if kind not in PASS_THROUGH_KINDS}
+    income_minor = sum(minor for kind, minor in totals_by_kind.items() if kind in INCOME_KINDS)
+    costs = {member_id: price(minor) for member_id, (minor, code) in report.node_costs.items() if code == currency}
     # Compare by identity: of two equal entries, the first may be approved and the second over budget.
-    unapproved = set() if summary is None else set(map(id, summary.unapproved))
-    own_minor, own_currency = report.node_costs.get(own_member_id, (0, ""))
-    return {
-        "currency": currency,
-        "balance": serialize_signed_money(0 if summary is None else summary.balance_minor, currency),
-        "passing": serialize_signed_money(0 if summary is None else summary.pass_through_minor, currency),
-        "came_in": serialize_signed_money(income_minor, currency),
-        "went_out": serialize_signed_money(sum(totals_by_kind.values()) - income_minor, currency),
-        "entered": {
-            kind.value: serialize_signed_money(amount_minor, currency) for kind, amount_minor in totals_by_kind.items()
-        },
-        "months": list(_iter_months(report, currency)),
-        "votes": [
-            {
-                "proposal": approval.poll_id.hex(),
-                "title": approval.title,
-                "amount": serialize_signed_money(approval.amount_minor, currency),
-                "spent": serialize_signed_money(
-                    0 if summary is None else summary.spent_by_poll.get(approval.poll_id, 0), currency
-                ),
-            }
+    unapproved = set(map(id, summary.unapproved))
+    return CurrencyReportView(
+        currency=currency,
+        balance=price(summary.balance_minor),
+        pass_through=price(summary.pass_through_minor),
+        income=price(income_minor),
+        expenses=price(sum(totals_by_kind.values()) - income_minor),
+        totals_by_kind={kind.value: price(minor) for kind, minor in totals_by_kind.items()},
+        months=list(_iter_months(report, currency)),
+        approvals=[
+            ApprovedSpendingView(
+                proposal=approval.poll_id.hex(),
+                title=approval.title,
+                amount=price(approval.amount_minor),
+                spent=price(summary.spent_by_poll.get(approval.poll_id, 0)),
+            )
             for approval in report.approvals
             if approval.currency == currency
         ],
-        "undecided": [
-            _serialize_journal_entry(posted, catalog) for posted in report.entries if id(posted.entry) in unapproved
+        unapproved_entries=[
+            _build_entry_view(posted, catalog) for posted in report.entries if id(posted.entry) in unapproved
         ],
-        "bookings": [
-            _serialize_journal_entry(posted, catalog) for posted in report.entries if posted.entry.currency == currency
-        ],
-        "reserve": serialize_signed_money(0 if refund is None else refund.reserve_minor, currency),
-        "members": list(_iter_members(report, currency, catalog)),
-        "nodes": {"members": len(node_costs), "month": serialize_signed_money(sum(node_costs), currency)},
-        "own_node": serialize_signed_money(own_minor, currency) if own_currency == currency else None,
-    }
+        entries=[_build_entry_view(posted, catalog) for posted in report.entries if posted.entry.currency == currency],
+        reserve=price(0 if refund is None else refund.reserve_minor),
+        members=list(_iter_members(report, currency, catalog)),
+        node_costs=NodeCostsView(
+            len(costs), price(sum(cost.minor for cost in costs.values())), costs.get(own_member_id)
+        ),
+    )
 
 
-def _iter_months(report: TreasuryReport, currency: str) -> Iterator[Json]:
+def _iter_months(report: TreasuryReport, currency: str) -> Iterator[TreasuryMonthView]:
     """Yield fees due, income and expenses for each month with activity."""
     rows: dict[int, list[int]] = {}
     for (month, row_currency), amount_minor in report.reconciliation.fees.items():
@@ -116,18 +139,14 @@ def _iter_months(report: TreasuryReport, currency: str) -> Iterator[Json]:
         if posted.entry.currency == currency and posted.entry.kind not in PASS_THROUGH_KINDS:
             column = 1 if posted.entry.kind in INCOME_KINDS else 2
             rows.setdefault(to_month(posted.entry.at_ms), [0, 0, 0])[column] += posted.entry.amount_minor
-    for month, (fees, income_minor, expenses_minor) in sorted(rows.items()):
-        amounts = {
-            "fees": serialize_signed_money(fees, currency),
-            "came_in": serialize_signed_money(income_minor, currency),
-        }
-        yield {"month": month, **amounts, "went_out": serialize_signed_money(expenses_minor, currency)}
+    for month, amounts in sorted(rows.items()):
+        yield TreasuryMonthView(month, *(PriceSchema.from_minor(minor, currency) for minor in amounts))
 
 
-def _iter_members(report: TreasuryReport, currency: str, catalog: CatalogReader) -> Iterator[Json]:
-    refund, summary = report.refunds.get(currency), report.summaries.get(currency)
-    shares = {} if refund is None else refund.shares
-    refunded = {} if summary is None else summary.refunded
+def _iter_members(report: TreasuryReport, currency: str, catalog: CatalogReader) -> Iterator[MemberTotalsView]:
+    price = partial(PriceSchema.from_minor, currency=currency)
+    shares = report.refunds[currency].shares if currency in report.refunds else {}
+    refunded = report.summaries.get(currency, _EMPTY_SUMMARY).refunded
     fee_balances = reports.get_fee_balances(report, currency)
     for member_id in sorted(
         fee_balances.keys() | shares.keys() | refunded.keys(),
@@ -136,52 +155,34 @@ def _iter_members(report: TreasuryReport, currency: str, catalog: CatalogReader)
         totals = report.reconciliation.totals.get((member_id, currency), MemberTotals())
         due_minor, paid_minor = fee_balances.get(member_id, (0, 0))
         refunded_minor = refunded.get(member_id, 0)
-        yield {
-            "member": member_id.hex(),
-            "member_name": catalog.get_member_name(member_id),
-            "sold": serialize_signed_money(totals.sold_minor, currency),
-            "to_guests": serialize_signed_money(totals.guest_sales_minor, currency),
-            "bought": serialize_signed_money(totals.bought_minor, currency),
-            "fee": serialize_signed_money(due_minor, currency),
-            "paid": serialize_signed_money(paid_minor, currency),
-            "owes": serialize_signed_money(due_minor - paid_minor, currency),
-            "refund": serialize_signed_money(max(0, shares.get(member_id, 0) - refunded_minor), currency),
-            "refunded": serialize_signed_money(refunded_minor, currency),
-        }
+        yield MemberTotalsView(
+            member=member_id.hex(),
+            member_name=catalog.get_member_name(member_id),
+            sold=price(totals.sold_minor),
+            guest_sales=price(totals.guest_sales_minor),
+            bought=price(totals.bought_minor),
+            fee=price(due_minor),
+            fee_paid=price(paid_minor),
+            fee_outstanding=price(due_minor - paid_minor),
+            patronage_refund=price(max(0, shares.get(member_id, 0) - refunded_minor)),
+            patronage_refund_paid=price(refunded_minor),
+        )
 
 
-def _serialize_discrepancy(discrepancy: AccountDiscrepancy, catalog: CatalogReader) -> Json:
-    return {
-        "month": discrepancy.month,
-        "seller": discrepancy.seller.hex(),
-        "seller_name": catalog.get_member_name(discrepancy.seller),
-        "buyer": discrepancy.buyer.hex(),
-        "buyer_name": catalog.get_member_name(discrepancy.buyer),
-        "sold": _serialize_sales_total(discrepancy.sold, discrepancy.currency),
-        "bought": _serialize_sales_total(discrepancy.bought, discrepancy.currency),
-    }
+def _get_reported_minor(total: SalesTotal | None) -> int | None:
+    return total.net_minor if total is not None and total.count else None
 
 
-def _serialize_sales_total(total: SalesTotal | None, currency: str) -> Json | None:
-    return (
-        None
-        if total is None or not total.count
-        else {"count": total.count, **serialize_signed_money(total.net_minor, currency)}
-    )
-
-
-def _serialize_journal_entry(posted: PostedEntry, catalog: CatalogReader) -> Json:
+def _build_entry_view(posted: PostedEntry, catalog: CatalogReader) -> JournalEntryView:
     entry = posted.entry
-    return {
-        "what": entry.kind.value,
-        "at_ms": entry.at_ms,
-        "amount": serialize_signed_money(entry.amount_minor, entry.currency),
-        "comes_in": entry.kind in INCOME_KINDS,
-        "who": get_payee_name(entry, catalog),
-        "by": catalog.get_member_name(posted.treasurer_id),
-        "month": entry.month
-        if entry.kind in (JournalEntryKind.FEE, JournalEntryKind.PATRONAGE_REFUND, *PASS_THROUGH_KINDS)
-        else 0,
-        "text": (entry.record or {}).get("description", ""),
-        "proposal": None if entry.poll_id is None else entry.poll_id.hex(),
-    }
+    return JournalEntryView(
+        kind=entry.kind.value,
+        at_ms=entry.at_ms,
+        amount=PriceSchema.from_minor(entry.amount_minor, entry.currency),
+        is_income=entry.kind in INCOME_KINDS,
+        payee=get_payee_name(entry, catalog),
+        recorded_by=catalog.get_member_name(posted.treasurer_id),
+        month=entry.month if entry.kind in PER_MEMBER_KINDS else 0,
+        description=(entry.record or {}).get("description", ""),
+        proposal=None if entry.poll_id is None else entry.poll_id.hex(),
+    )

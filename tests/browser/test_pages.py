@@ -248,7 +248,7 @@ async def all_page_paths(shop: RunningNode) -> dict[str, str]:
         "own-delivery": "/admin/shipping",
         "own-discounts": "/admin/discounts",
         "own-treasury": "/admin/treasury",
-        "own-bill": "/admin/treasury/statement",
+        "own-statement": "/admin/treasury/statement",
         "own-pools": "/admin/group-buys",
         "own-orders": "/admin/orders",
         "own-order": f"/admin/orders/{order}",

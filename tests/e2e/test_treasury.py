@@ -61,13 +61,15 @@ def list_sales(seller: ShopProcess) -> list[Any]:
 def get_treasury(shop: ShopProcess) -> Any:
     """Return this year's treasury report without the node-specific fields."""
     report = shop.rpc("treasury.show")
-    return [{**currency, "own_node": None} for currency in report["currencies"]], report["differences"]
+    return [
+        {**currency, "node_costs": {**currency["node_costs"], "own": None}} for currency in report["currencies"]
+    ], report["discrepancies"]
 
 
 def get_sales_by_member(shop: ShopProcess) -> dict[str, int]:
     """Return each member's sales total as known to this node."""
     members = [member for currency in get_treasury(shop)[0] for member in currency["members"]]
-    totals = {member["member_name"]: member["sold"]["minor"] + member["to_guests"]["minor"] for member in members}
+    totals = {member["member_name"]: member["sold"]["minor"] + member["guest_sales"]["minor"] for member in members}
     return {name: minor for name, minor in totals.items() if minor}
 
 
@@ -121,7 +123,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
         seller.rpc("order.do", order=order["thread"], step="parcel")
         seller.rpc("order.do", order=order["thread"], step="complete")
     year = datetime.now(UTC) + timedelta(days=365)
-    treasurer.rpc("treasury.book", kind="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
+    treasurer.rpc("treasury.record", kind="contribution", amount="250", name=SPONSOR, until=f"{year:%Y-%m-%d}")
     expected_sales = {"mill": 10_000, "dairy": 10_000}
     wait_until(
         lambda: all(get_sales_by_member(shop) == expected_sales for shop in shops),
@@ -130,13 +132,13 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     wait_until(
         lambda: all(get_treasury(shop) == get_treasury(treasurer) for shop in shops), "all treasury reports to match"
     )
-    ((euros,), differences) = get_treasury(mill)
-    assert not differences
+    ((euros,), discrepancies) = get_treasury(mill)
+    assert not discrepancies
     members = {row["member_name"]: row for row in euros["members"]}
-    assert members["mill"]["owes"]["minor"] == 100
+    assert members["mill"]["fee_outstanding"]["minor"] == 100
     assert members["buyer"]["bought"]["minor"] == members["mill"]["sold"]["minor"] == 10_000
-    assert sum(row["refund"]["minor"] for row in members.values()) + euros["reserve"]["minor"] == 25_000
-    assert members["buyer"]["refund"]["minor"] == members["mill"]["refund"]["minor"] > 0
+    assert sum(row["patronage_refund"]["minor"] for row in members.values()) + euros["reserve"]["minor"] == 25_000
+    assert members["buyer"]["patronage_refund"]["minor"] == members["mill"]["patronage_refund"]["minor"] > 0
 
     for shop in shops:
         await page.goto(shop.rpc("status")["url"])

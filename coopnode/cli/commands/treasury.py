@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.common.money import format_minor
+from coopnode.treasury.rpc_schemas import (
+    CurrencyReportView,
+    DetailedStatementView,
+    ExportJournal,
+    ExportStatements,
+    GetStatement,
+    GetTreasuryReport,
+    MarkStatementPaid,
+    RecordJournalEntry,
+    SetNodeCost,
+)
 
 
 @click.group("treasury")
@@ -26,46 +37,56 @@ def show_treasury(state: CliContext, period: str, *, as_json: bool) -> None:
 
     PERIOD defaults to the current year.
     """
-    response = state.call("treasury.show", period=period)
+    response = state.execute(GetTreasuryReport(period))
     if as_json:
         output.print_json(response)
         return
-    if not response["is_whole"]:
+    if not response.is_complete:
         output.print_line("This node does not replicate other members' data, so only your own figures are shown.")
-    output.print_line(f"The fee is {response['fee_bp'] / 100:g} % of each sale.")
-    if not response["currencies"]:
+    output.print_line(f"The fee is {response.fee_bp / 100:g} % of each sale.")
+    if not response.currencies:
         output.print_line("No sales or journal entries in this period.")
-    for entry in response["currencies"]:
+    for totals in response.currencies:
         output.print_line()
-        _print_currency(entry, response["members"])
-    for entry in response["differences"]:
-        seller_amount, buyer_amount = ((entry[side] or {"text": "nothing"})["text"] for side in ("sold", "bought"))
+        _print_currency(totals, response.member_count)
+    for trade in response.discrepancies:
+        seller_amount, buyer_amount = _format_report(trade.sold), _format_report(trade.bought)
         output.print_line(
-            f"Discrepancy: {entry['seller_name']} reports sales of {seller_amount} to {entry['buyer_name']}, "
+            f"Discrepancy: {trade.seller_name} reports sales of {seller_amount} to {trade.buyer_name}, "
             f"who reports {buyer_amount}."
         )
 
 
-def _print_currency(totals: dict[str, Any], members: int) -> None:
+def _format_report(amount: PriceSchema | None) -> str:
+    return "nothing" if amount is None else amount.text
+
+
+def _print_currency(totals: CurrencyReportView, member_count: int) -> None:
     output.print_line(
-        f"Balance: {totals['balance']['text']}. Income in this period: {totals['came_in']['text']}; expenses: "
-        f"{totals['went_out']['text']}."
+        f"Balance: {totals.balance.text}. Income in this period: {totals.income.text}; expenses: "
+        f"{totals.expenses.text}."
     )
-    if reporting := totals["nodes"]["members"]:
+    if reporting := totals.node_costs.reporting_members:
         output.print_line(
-            f"{reporting} of {members} members report node costs of {totals['nodes']['month']['text']} per month."
+            f"{reporting} of {member_count} members report node costs of {totals.node_costs.total.text} per month."
         )
-    columns = ("member", ">sold", ">bought", ">fee", ">paid", ">owes", ">patronage refund")
-    names = ("sold", "bought", "fee", "paid", "owes", "refund")
-    output.print_table(
-        columns, [(row["member_name"], *(row[name]["text"] for name in names)) for row in totals["members"]]
-    )
-    for row in totals["votes"]:
-        output.print_line(
-            f"Approved by vote {row['proposal'][:8]}: {row['amount']['text']}, {row['spent']['text']} spent."
+    columns = ("member", ">sold", ">bought", ">fee", ">paid", ">outstanding", ">patronage refund")
+    rows = []
+    for member in totals.members:
+        amounts = (
+            member.sold,
+            member.bought,
+            member.fee,
+            member.fee_paid,
+            member.fee_outstanding,
+            member.patronage_refund,
         )
-    for row in totals["undecided"]:
-        output.print_line(f"Not approved by a vote: {row['amount']['text']} to {row['who']} ({row['text']})")
+        rows.append((member.member_name, *(amount.text for amount in amounts)))
+    output.print_table(columns, rows)
+    for row in totals.approvals:
+        output.print_line(f"Approved by vote {row.proposal[:8]}: {row.amount.text}, {row.spent.text} spent.")
+    for entry in totals.unapproved_entries:
+        output.print_line(f"Not approved by a vote: {entry.amount.text} to {entry.payee} ({entry.description})")
 
 
 @treasury.command("record")
@@ -73,25 +94,55 @@ def _print_currency(totals: dict[str, Any], members: int) -> None:
     "kind", type=click.Choice(["fee", "contribution", "rebate", "expense", "patronage_refund", "payment", "payout"])
 )
 @click.argument("amount")
-@click.option("--currency", help="Currency. Default: the configured currency.")
-@click.option("--member", help="Member ID of the payer or payee.")
-@click.option("--name", help="Name of the payer or payee, if not a member.")
-@click.option("--for", "period", help="Month of a fee or statement, or year of a patronage refund: 2026-12 or 2026.")
-@click.option("--vote", help="ID or ID prefix of the vote that approved the spending.")
-@click.option("--description", help="What the entry is for.")
-@click.option("--day", help="Date of the transaction, such as 2026-12-31. Default: today.")
-@click.option("--until", help="Last day on which the donor is credited publicly, if the policy allows it.")
-@click.option("--url", help="URL of the donor.")
+@click.option("--currency", default="", help="Currency. Default: the configured currency.")
+@click.option("--member", default="", help="Member ID of the payer or payee.")
+@click.option("--name", default="", help="Name of the payer or payee, if not a member.")
+@click.option(
+    "--period", default="", help="Month of a fee or statement, or year of a patronage refund: 2026-12 or 2026."
+)
+@click.option("--proposal", default="", help="ID or ID prefix of the proposal that approved the expense.")
+@click.option("--description", default="", help="What the entry is for.")
+@click.option("--date", default="", help="Date of the transaction, such as 2026-12-31. Default: today.")
+@click.option("--until", default="", help="Last day on which the donor is credited publicly, if the policy allows it.")
+@click.option("--url", default="", help="URL of the donor.")
 @json_option
 @with_examples(
     "coopnode treasury record contribution 250 --name 'Mill Street Bakery' --description 'for the market hall'"
 )
 @pass_state
-def record_entry(state: CliContext, /, kind: str, amount: str, *, as_json: bool, **typed: str | None) -> None:
+def record_entry(
+    state: CliContext,
+    kind: str,
+    amount: str,
+    *,
+    currency: str,
+    member: str,
+    name: str,
+    period: str,
+    proposal: str,
+    description: str,
+    date: str,
+    until: str,
+    url: str,
+    as_json: bool,
+) -> None:
     """Record a journal entry (treasurer only)."""
-    fields = {name: text for name, text in typed.items() if text}
-    response = state.call("treasury.book", kind=kind, amount=amount, **fields)
-    output.legacy_print_published(response, "Recorded. The entry is visible to all members.", as_json=as_json)
+    response = state.execute(
+        RecordJournalEntry(
+            kind=kind,
+            amount=amount,
+            currency=currency,
+            member=member,
+            name=name,
+            period=period,
+            proposal=proposal,
+            description=description,
+            date=date,
+            until=until,
+            url=url,
+        )
+    )
+    output.print_published(response, "Recorded. The entry is visible to all members.", as_json=as_json)
 
 
 @treasury.command("statement")
@@ -99,7 +150,7 @@ def record_entry(state: CliContext, /, kind: str, amount: str, *, as_json: bool,
 @click.option("--member", default="", help="Member ID. Default: your own.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print all members' statements as CSV.")
 @json_option
-@with_examples("coopnode treasury statement", "coopnode treasury statement 2026-12 --csv > bills.csv")
+@with_examples("coopnode treasury statement", "coopnode treasury statement 2026-12 --csv > statements.csv")
 @pass_state
 def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool, as_json: bool) -> None:
     """Show your monthly statement.
@@ -107,43 +158,45 @@ def show_statement(state: CliContext, period: str, *, member: str, as_csv: bool,
     PERIOD defaults to the last completed month.
     """
     if as_csv:
-        click.echo(state.call("treasury.bills", period=period)["text"], nl=False)
+        click.echo(state.execute(ExportStatements(period)).text, nl=False)
         return
-    response = state.call("treasury.bill", period=period, member=member)
+    response = state.execute(GetStatement(period=period, member=member))
     if as_json:
         output.print_json(response)
         return
     month = (
-        f"{response['last'] // 100}-{response['last'] % 100:02}" if response["first"] == response["last"] else period
+        f"{response.last_month // 100}-{response.last_month % 100:02}"
+        if response.first_month == response.last_month
+        else period
     )
-    output.print_line(f"Statement for {response['member_name']}, {month}")
-    if not response["is_whole"]:
+    output.print_line(f"Statement for {response.member_name}, {month}")
+    if not response.is_complete:
         output.print_line("This node does not replicate other members' data, so only your own figures are shown.")
-    if not response["is_central"]:
+    if not response.is_central_billing_enabled:
         output.print_line("Central billing is not enabled: new orders are paid individually.")
-    if not response["bills"]:
+    if not response.statements:
         output.print_line("The statement is empty.")
-    for entry in response["bills"]:
+    for statement in response.statements:
         output.print_line()
-        _print_statement(entry)
-    for entry in response["currencies"]:
+        _print_statement(statement)
+    for summary in response.currencies:
         output.print_line()
-        rows = [(row["member_name"], row["balance"]["text"], row["outstanding"]["text"]) for row in entry["members"]]
-        output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", entry["coop"]["text"], "")])
-    for entry in response["rests"]:
+        rows = [(row.member_name, row.balance.text, row.outstanding.text) for row in summary.members]
+        output.print_table(("member", ">balance", ">outstanding"), [*rows, ("co-op fees", summary.coop_fees.text, "")])
+    for trade in response.discrepancies:
         output.print_line(
-            f"Discrepancy: {entry['seller_name']} reports billable sales of {entry['sold']['text']} to "
-            f"{entry['buyer_name']}, who reports {entry['bought']['text']}. Only amounts that both confirm are "
+            f"Discrepancy: {trade.seller_name} reports billable sales of {_format_report(trade.sold)} to "
+            f"{trade.buyer_name}, who reports {_format_report(trade.bought)}. Only amounts that both confirm are "
             "included."
         )
 
 
-def _print_statement(statement: dict[str, Any]) -> None:
-    rows = [(row["member_name"], row["sold"]["text"], row["bought"]["text"]) for row in statement["partners"]]
-    output.print_table(("with", ">sold", ">bought"), rows)
-    output.print_line(f"Fee: {statement['fee']['text']}")
-    minor, text = statement["outstanding"]["minor"], statement["outstanding"]["text"].removeprefix("-")
-    if minor:
+def _print_statement(statement: DetailedStatementView) -> None:
+    rows = [(row.member_name, row.sold.text, row.bought.text) for row in statement.counterparties]
+    output.print_table(("member", ">sold", ">bought"), rows)
+    output.print_line(f"Fee: {statement.fee.text}")
+    if minor := statement.outstanding.minor:
+        text = format_minor(abs(minor), statement.currency)
         output.print_line(f"The co-op owes you: {text}" if minor > 0 else f"You owe the co-op: {text}")
     else:
         output.print_line("Nothing is outstanding.")
@@ -158,33 +211,35 @@ def _print_statement(statement: dict[str, Any]) -> None:
 @pass_state
 def mark_statement_paid(state: CliContext, member: str, period: str, *, currency: str, as_json: bool) -> None:
     """Mark MEMBER's statement as fully paid (treasurer only)."""
-    response = state.call("treasury.settle", member=member, period=period, currency=currency)
-    output.legacy_print_published(
-        response, f"Recorded: {response['settled']}. The entry is visible to all members.", as_json=as_json
+    response = state.execute(MarkStatementPaid(member=member, period=period, currency=currency))
+    output.print_published(
+        response, f"Recorded: {response.amount.text}. The entry is visible to all members.", as_json=as_json
     )
 
 
-@treasury.command("cost")
+@treasury.command("set-cost")
 @click.argument("amount")
 @click.option("--currency", default="", help="Currency. Default: the configured currency.")
-@click.option("--text", default="", help="What the amount covers.")
+@click.option("--description", default="", help="What the amount covers.")
 @json_option
-@with_examples("coopnode treasury cost 6.50 --text 'small server and its domain'", "coopnode treasury cost 0")
+@with_examples(
+    "coopnode treasury set-cost 6.50 --description 'small server and its domain'", "coopnode treasury set-cost 0"
+)
 @pass_state
-def report_node_cost(state: CliContext, amount: str, *, currency: str, text: str, as_json: bool) -> None:
+def set_node_cost(state: CliContext, amount: str, *, currency: str, description: str, as_json: bool) -> None:
     """Report your node's monthly cost; 0 removes the report."""
-    response = state.call("treasury.cost", amount=amount, currency=currency, text=text)
+    response = state.execute(SetNodeCost(amount=amount, currency=currency, description=description))
     message = "Saved. Only members can see it."
     if not amount.strip("0., "):
         message = "Your cost report was removed."
-    output.legacy_print_published(response, message, as_json=as_json)
+    output.print_published(response, message, as_json=as_json)
 
 
 @treasury.command("export")
 @click.argument("period", required=False, default="")
 @click.option(
     "--format",
-    "form",
+    "export_format",
     type=click.Choice(["hledger", "beancount", "csv"]),
     default="hledger",
     show_default=True,
@@ -192,6 +247,6 @@ def report_node_cost(state: CliContext, amount: str, *, currency: str, text: str
 )
 @with_examples("coopnode treasury export 2026 --format beancount > treasury.beancount")
 @pass_state
-def export_journal(state: CliContext, period: str, *, form: str) -> None:
+def export_journal(state: CliContext, period: str, *, export_format: str) -> None:
     """Export the journal for plain-text accounting or as CSV."""
-    click.echo(state.call("treasury.export", period=period, form=form)["text"], nl=False)
+    click.echo(state.execute(ExportJournal(format=export_format, period=period)).text, nl=False)

@@ -79,6 +79,11 @@ class BilledAmounts:
     credited_minor: int = 0
     """Credits for returns and for payments made directly."""
 
+    @property
+    def net_minor(self) -> int:
+        """Charges less credits."""
+        return self.charged_minor - self.credited_minor
+
 
 NOT_BILLED = BilledAmounts()
 
@@ -280,7 +285,7 @@ def reconcile_accounts(accounts: Mapping[bytes, Mapping[AccountKey, AccountEntry
     group_buy_rows = []
     for month in months:
         monthly_accounts = {
-            member_id: {p: e for p, e in member_entries.items() if p.month == month}
+            member_id: {key: entry for key, entry in member_entries.items() if key.month == month}
             for member_id, member_entries in accounts.items()
         }
         group_buy_rows += [

@@ -49,6 +49,8 @@ INCOME_KINDS = frozenset(
 )
 PASS_THROUGH_KINDS = frozenset({JournalEntryKind.PAYMENT, JournalEntryKind.PAYOUT})
 """Money in transit between members, which never belongs to the co-op."""
+PER_MEMBER_KINDS = PASS_THROUGH_KINDS | {JournalEntryKind.FEE, JournalEntryKind.PATRONAGE_REFUND}
+"""Kinds that are recorded for a member and a period."""
 FIELDS: dict[str, validation.FieldValidator] = {
     "kind": validation.one_of(*JournalEntryKind),
     "at_ms": validation.integer(0, 2**53),

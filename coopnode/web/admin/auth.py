@@ -137,8 +137,8 @@ def get_flash_message(key: str) -> str:
     return {
         "saved": _("Saved. The change is now visible to buyers."),
         "discount": _("Saved. The discount is visible to members only."),
-        "booked": _("Entry recorded. It is visible to all members."),
-        "cost": _("Saved. Only members can see this, next to the income."),
+        "journal_entry_recorded": _("Entry recorded. It is visible to all members."),
+        "node_cost_saved": _("Saved. Only members can see this, next to the income."),
         "gone": _("Removed."),
         "kept": _("List saved."),
         "told": _("Published to all members."),

@@ -5,20 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from aiohttp import web
+from msgspec.structs import asdict
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.errors import NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.common.money import format_amount
 from coopnode.common.schemas import Json
 from coopnode.governance.public_views import GovernanceViews
 from coopnode.protocol.treasury.journal import JournalEntryKind
 from coopnode.storage import Transaction
-from coopnode.treasury.journal_export import JournalFormat as Journal
+from coopnode.treasury.journal_export import JournalFormat
+from coopnode.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/treasury"
-TEXT_FIELDS = ("currency", "member", "name", "period", "vote", "description", "day", "until", "url")
-_FILE_EXTENSIONS = {Journal.CSV: "csv", Journal.HLEDGER: "journal", Journal.BEANCOUNT: "beancount"}
+_FILE_EXTENSIONS = {JournalFormat.CSV: "csv", JournalFormat.HLEDGER: "journal", JournalFormat.BEANCOUNT: "beancount"}
 
 
 def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
@@ -31,25 +33,27 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def render(request: web.Request, form: Form, error_message: str, status: int = 200) -> web.StreamResponse:
         period = request.query.get("period", "")
-        report = await admin.run_operation("treasury.show", period=period)
+        report = await node.execute(GetTreasuryReport(period))
         member_hex = node.context.member_id.hex()
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            fields = {"currency": node.context.config.currency, **form}
+            own_cost = next(filter(None, (totals.node_costs.own for totals in report.currencies)), None)
             return {
-                **report,
+                **asdict(report),
                 "fee": GovernanceViews(tx, node.context, catalog).get_policy("fee_bp"),
-                "year": report["first"] // 100,
+                "year": report.first_month // 100,
                 "period": period,
-                "mine": [
+                "own_totals": [
                     (currency, row)
-                    for currency in report["currencies"]
-                    for row in currency["members"]
-                    if row["member"] == member_hex
+                    for currency in report.currencies
+                    for row in currency.members
+                    if row.member == member_hex
                 ],
                 "kinds": [kind.value for kind in JournalEntryKind],
-                "people": catalog.list_members() if report["is_treasurer"] else [],
-                "one": {name: fields.get(name, "") for name in ("kind", "amount", *TEXT_FIELDS)},
+                "members": catalog.list_members() if report.is_treasurer else [],
+                "form": _read_entry_form({"currency": node.context.config.currency, **form}),
+                "own_cost": own_cost,
+                "own_cost_amount": format_amount(own_cost.minor, own_cost.currency) if own_cost else "",
                 "error_message": error_message,
             }
 
@@ -57,39 +61,34 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def record_entry(request: web.Request, form: Form) -> web.StreamResponse:
         """Record a journal entry (treasurer only)."""
-        fields = {name: form.get(name, "") for name in TEXT_FIELDS}
         try:
-            await admin.run_operation(
-                "treasury.book", kind=form.get("kind", ""), amount=form.get("amount", ""), **fields
-            )
+            await node.execute(_read_entry_form(form))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
-        return see_other(PATH, done="booked")
+        return see_other(PATH, done="journal_entry_recorded")
 
     async def set_node_cost(request: web.Request, form: Form) -> web.StreamResponse:
         """Set this node's monthly running cost."""
         try:
-            fields = {name: form.get(name, "") for name in ("amount", "currency")}
-            await admin.run_operation("treasury.cost", **fields)
+            await node.execute(SetNodeCost(amount=form.get("amount", ""), currency=form.get("currency", "")))
         except NodeError as error:
             return await render(request, {}, translate_message(error), 400)
-        return see_other(PATH, done="cost")
+        return see_other(PATH, done="node_cost_saved")
 
     async def export_journal(request: web.Request) -> web.StreamResponse:
-        """Download the journal. Query parameters: `form`, `period`."""
-        export_format = request.query.get("form", Journal.CSV.value)
-        if export_format not in set(Journal):
-            raise InvalidInputError("Unknown journal format. Available formats: {journal}.", journal=", ".join(Journal))
-        result = await admin.run_operation(
-            "treasury.export", form=export_format, period=request.query.get("period", "")
-        )
-        content_type = "text/csv" if export_format == Journal.CSV else "text/plain"
-        disposition = f'attachment; filename="treasury.{_FILE_EXTENSIONS[Journal(export_format)]}"'
-        return web.Response(
-            text=result["text"], content_type=content_type, headers={"Content-Disposition": disposition}
-        )
+        """Download the journal. Query parameters: `format`, `period`."""
+        export_format = request.query.get("format", JournalFormat.CSV.value)
+        result = await node.execute(ExportJournal(format=export_format, period=request.query.get("period", "")))
+        content_type = "text/csv" if export_format == JournalFormat.CSV else "text/plain"
+        disposition = f'attachment; filename="treasury.{_FILE_EXTENSIONS[JournalFormat(export_format)]}"'
+        return web.Response(text=result.text, content_type=content_type, headers={"Content-Disposition": disposition})
 
     yield admin.page_route(PATH, show_treasury)
     yield admin.form_route(PATH, record_entry)
     yield admin.form_route(f"{PATH}/cost", set_node_cost)
     yield admin.page_route(f"{PATH}/export", export_journal)
+
+
+def _read_entry_form(form: Form) -> RecordJournalEntry:
+    """Return the request for the journal entry form, whose fields have the request's names."""
+    return RecordJournalEntry(**{name: form.get(name, "") for name in RecordJournalEntry.__struct_fields__})

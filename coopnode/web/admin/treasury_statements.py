@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from aiohttp import web
+from msgspec.structs import asdict
 
-from coopnode.common.errors import NodeError
+from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
+from coopnode.treasury.rpc_schemas import ExportStatements, GetStatement, MarkStatementPaid
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/treasury/statement"
@@ -21,31 +24,39 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
         """Show the statement for `period` and `member`, or download all of them with `format=csv`."""
         period = request.query.get("period", "")
         if request.query.get("format") == CSV:
-            result = await admin.run_operation("treasury.bills", period=period)
-            headers = {"Content-Disposition": 'attachment; filename="bills.csv"'}
-            return web.Response(text=result["text"], content_type="text/csv", headers=headers)
+            result = await admin.node.execute(ExportStatements(period))
+            headers = {"Content-Disposition": 'attachment; filename="statements.csv"'}
+            return web.Response(text=result.text, content_type="text/csv", headers=headers)
         return await render(request, period, request.query.get("member", ""), "")
 
     async def render(
         request: web.Request, period: str, member: str, error_message: str, status: int = 200
     ) -> web.StreamResponse:
-        statement = await admin.run_operation("treasury.bill", period=period, member=member)
+        statement = await admin.node.execute(GetStatement(period=period, member=member))
         values = {
-            **statement,
+            **asdict(statement),
             "error_message": error_message,
-            "before": _shift_month(statement["first"], -1),
-            "after": _shift_month(statement["last"], 1),
+            "previous_period": _shift_month(statement.first_month, -1),
+            "next_period": _shift_month(statement.last_month, 1),
         }
         return await admin.render_page(request, "admin/treasury_statement.html", lambda *_: values, status=status)
 
     async def mark_paid(request: web.Request, form: Form) -> web.StreamResponse:
-        """Mark a statement as paid (treasurer only). Fields: `member`, `period`, `currency`, and the total `seen`."""
-        arguments = {name: form.get(name, "") for name in ("member", "period", "currency", "seen")}
+        """Mark a statement as paid (treasurer only). Fields: `member`, `period`, `currency` and `expected_minor`."""
+        period, expected = form.get("period", ""), form.get("expected_minor", "")
+        if expected and not re.fullmatch("-?[0-9]{1,19}", expected):
+            raise InvalidInputError("'{text}' is not a number", text=expected[:40])
+        settlement = MarkStatementPaid(
+            member=form.get("member", ""),
+            period=period,
+            currency=form.get("currency", ""),
+            expected_minor=int(expected) if expected else None,
+        )
         try:
-            await admin.run_operation("treasury.settle", **arguments)
+            await admin.node.execute(settlement)
         except NodeError as error:
-            return await render(request, arguments["period"], "", translate_message(error), 400)
-        return see_other(PATH, period=arguments["period"], done="booked")
+            return await render(request, period, "", translate_message(error), 400)
+        return see_other(PATH, period=period, done="journal_entry_recorded")
 
     yield admin.page_route(PATH, show_statement)
     yield admin.form_route(PATH, mark_paid)

@@ -17,6 +17,7 @@ from markupsafe import Markup, escape
 
 from coopnode.catalog import unit_prices
 from coopnode.catalog.models import SearchLocation
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.common import i18n, images, units
 from coopnode.common.money import format_amount, format_money
 from coopnode.common.schemas import Json
@@ -108,8 +109,10 @@ def format_optimality_gap(trip: ShoppingTrip) -> str:
     )
 
 
-def format_price(price: Json) -> str:
-    """Format a listing's price."""
+def format_price(price: PriceSchema | Json) -> str:
+    """Format an amount of money."""
+    if isinstance(price, PriceSchema):
+        return format_money(price.minor, price.currency)
     return format_money(price["minor"], price["currency"])
 
 

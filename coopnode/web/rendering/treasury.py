@@ -8,10 +8,10 @@ from typing import Any
 from coopnode.common import i18n
 from coopnode.common.schemas import Json
 from coopnode.protocol.treasury.journal import JournalEntryKind
+from coopnode.treasury.rpc_schemas import TreasuryMonthView
 
 _ = i18n._
 WIDTH, HEIGHT = 1_000, 100
-SIDES = ("came_in", "went_out")
 
 
 def format_entry_kind(kind: str) -> str:
@@ -28,18 +28,27 @@ def format_entry_kind(kind: str) -> str:
     return labels[JournalEntryKind(kind)]
 
 
-def build_monthly_chart(months: Sequence[Json], line_minor: int) -> Json:
+def build_monthly_chart(months: Sequence[TreasuryMonthView], line_minor: int) -> Json:
     """Lay out monthly income and expenses as bars in a `WIDTH` by `HEIGHT` box, with a reference line."""
-    max_minor = max(1, line_minor, *(month[side]["minor"] for month in months for side in SIDES))
+    max_minor = max(1, line_minor, *(max(month.income.minor, month.expenses.minor) for month in months))
     slot_width = WIDTH // max(1, len(months))
     bars = []
     for month_index, month in enumerate(months):
-        for side_index, side in enumerate(SIDES):
-            height = -(-HEIGHT * month[side]["minor"] // max_minor)
-            x = month_index * slot_width + slot_width * (1 + 4 * side_index) // 10
-            bars.append({"side": side, "x": x, "y": HEIGHT - height, "high": height})
-    line = HEIGHT - HEIGHT * line_minor // max_minor
-    return {"bars": bars, "wide": slot_width * 4 // 10, "line": line, "greatest": max_minor}
+        for series_index, (series, amount) in enumerate((("income", month.income), ("expenses", month.expenses))):
+            height = -(-HEIGHT * amount.minor // max_minor)
+            x = month_index * slot_width + slot_width * (1 + 4 * series_index) // 10
+            bars.append({"series": series, "x": x, "y": HEIGHT - height, "height": height})
+    line_y = HEIGHT - HEIGHT * line_minor // max_minor
+    return {"bars": bars, "bar_width": slot_width * 4 // 10, "line_y": line_y, "max_minor": max_minor}
 
 
-FILTERS: dict[str, Callable[..., Any]] = {"bars": build_monthly_chart, "booked": format_entry_kind}
+def format_month(month: int) -> str:
+    """Format a YYYYMM number: "2026-12"."""
+    return f"{month // 100}-{month % 100:02}"
+
+
+FILTERS: dict[str, Callable[..., Any]] = {
+    "monthly_chart": build_monthly_chart,
+    "journal_entry_kind": format_entry_kind,
+    "year_month": format_month,
+}

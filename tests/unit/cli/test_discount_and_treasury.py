@@ -46,7 +46,7 @@ def test_invalid_discount_is_rejected(member: NodeCli, options: tuple[str, ...],
 
 def test_treasury_report_is_shown_and_only_treasurer_can_record(member: NodeCli) -> None:
     assert "No sales or journal entries" in member.invoke("treasury", "show").stdout
-    assert member.invoke("treasury", "cost", "6.50", "--text", "small server").exit_code == 0
+    assert member.invoke("treasury", "set-cost", "6.50", "--description", "small server").exit_code == 0
     output = member.invoke("treasury", "show").stdout
     assert "1 of 1 members report node costs of 6.50 EUR per month." in output
     assert "Only the treasurer" in member.run_failing("treasury", "record", "contribution", "250", "--name", "Mill")
@@ -61,9 +61,12 @@ def test_monthly_statement_shows_amounts_due(member: NodeCli, monkeypatch: pytes
         StatementLine(202612, "EUR", other, me, BilledAmounts(10_000)),
         StatementDiscrepancy(202612, "EUR", me, other, BilledAmounts(700), BilledAmounts()),
     )
-    bills = {(me, "EUR"): MemberStatement(bought_minor=10_000, fee_minor=200), (other, "EUR"): MemberStatement(10_000)}
+    by_member = {
+        (me, "EUR"): MemberStatement(bought_minor=10_000, fee_minor=200),
+        (other, "EUR"): MemberStatement(10_000),
+    }
     monkeypatch.setattr(
-        statements, "load_statements", lambda *_: StatementRun(bills, (line,), (mismatch,), {"EUR": 200})
+        statements, "load_statements", lambda *_: StatementRun(by_member, (line,), (mismatch,), {"EUR": 200})
     )
     output = member.invoke("treasury", "statement", "2026-12").stdout
     for text in (

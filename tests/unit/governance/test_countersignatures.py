@@ -17,7 +17,7 @@ from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_CO
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION
 from coopnode.storage import Transaction
-from coopnode.treasury import operations as treasury_operations
+from coopnode.treasury.rpc_schemas import GetTreasuryReport, RecordJournalEntry
 from tests.support.members import InMemoryCoop
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, run_poll
@@ -39,9 +39,7 @@ def coop(net: InMemoryCoop) -> InMemoryCoop:
         net.run_operation(name, lambda tables, core: (None, core.publish_contact(tables, [])))
     elect_treasurer(net, "cara")
     for amount in ("5", "7"):
-        net.run_operation(
-            "cara", treasury_operations.record_journal_entry, kind="contribution", amount=amount, name="Mill"
-        )
+        net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount=amount, name="Mill")
     run_poll(net, dict.fromkeys(FIVE, "yes"), effect={"what": "recall", "office": "treasurer", "member": "cara"})
     elect_treasurer(net, "bert")
     return net
@@ -60,8 +58,7 @@ def publish_rows(net: InMemoryCoop, by: str, *rows: tuple[str, bytes, Any]) -> N
 def get_balances(net: InMemoryCoop) -> list[str]:
     """Return the treasury balance according to each node."""
     reports = [
-        net.run_operation(name, treasury_operations.show_treasury, period=YEAR)["currencies"]
-        for name in net.get_online_names()
+        net.run_operation(name, rpc(GetTreasuryReport), period=YEAR)["currencies"] for name in net.get_online_names()
     ]
     return [currencies[0]["balance"]["text"] if currencies else "" for currencies in reports]
 

@@ -22,9 +22,10 @@ from coopnode.protocol.treasury import sales
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders import seller, turnover
 from coopnode.storage import Transaction
-from coopnode.treasury import operations as treasury_operations
 from coopnode.treasury import reports
+from coopnode.treasury.rpc_schemas import ExportJournal, GetTreasuryReport, RecordJournalEntry, SetNodeCost
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 FLOUR = {"title": "Flour 1 kg", "price_minor": 1_070, "currency": "EUR", "tax_bp": 700}
@@ -32,7 +33,7 @@ PRICE_LIMIT = {"max_minor": 100_000, "currency": "EUR"}
 
 
 @pytest.fixture
-def post(net: InMemoryCoop) -> FakeTransport:
+def transport(net: InMemoryCoop) -> FakeTransport:
     """Return three members, with one completed order for two units of anna's flour."""
     net.create_coop("anna", "bert", "cara")
     transport = FakeTransport(net)
@@ -42,26 +43,26 @@ def post(net: InMemoryCoop) -> FakeTransport:
     return transport
 
 
-def buy_flour(post: FakeTransport, buyer: str, quantity: int) -> str:
+def buy_flour(transport: FakeTransport, buyer: str, quantity: int) -> str:
     """Run an order for anna's flour from request to receipt."""
-    anna = post.net["anna"].member_id.hex()
-    order = post.execute(
+    anna = transport.net["anna"].member_id.hex()
+    order = transport.execute(
         buyer, order_operations.buy_from_member, member=anna, items=[["flour", quantity]], agreed=PRICE_LIMIT
     )["thread"]
-    post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
-    post.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
+    transport.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", step="receive")
     return str(order)
 
 
-def publish_all_accounts(post: FakeTransport) -> None:
+def publish_all_accounts(transport: FakeTransport) -> None:
     """Advance the clock by an hour and have every member publish their accounts."""
-    post.net.clock.tick(61)
-    for name in post.net.get_online_names():
-        post.net.run_operation(name, write_accounts)
+    transport.net.clock.tick(61)
+    for name in transport.net.get_online_names():
+        transport.net.run_operation(name, write_accounts)
 
 
-def write_accounts(tables: Transaction, core: NodeContext) -> tuple[None, PostCommit]:
-    box = MessageBox(tables, core)
+def write_accounts(tx: Transaction, context: NodeContext) -> tuple[None, PostCommit]:
+    box = MessageBox(tx, context)
     turnover.publish_accounts(box)
     return None, box.post_commit
 
@@ -84,79 +85,73 @@ def set_policy(net: InMemoryCoop, name: str, value: PolicyValue, since_ms: int =
 def get_member_totals(report: Any, name: str) -> dict[str, str]:
     (currency,) = report["currencies"]
     (totals,) = [item for item in currency["members"] if item["member_name"] == name]
-    return {field: totals[field]["text"] for field in ("sold", "bought", "fee", "paid", "owes")}
+    return {field: totals[field]["text"] for field in ("sold", "bought", "fee", "fee_paid", "fee_outstanding")}
 
 
-def test_all_nodes_compute_the_same_totals(post: FakeTransport) -> None:
-    publish_all_accounts(post)
-    reports = [post.net.run_operation(name, treasury_operations.show_treasury) for name in ("anna", "bert", "cara")]
-    assert reports[0]["differences"] == []
+def test_all_nodes_compute_the_same_totals(transport: FakeTransport) -> None:
+    publish_all_accounts(transport)
+    reports = [transport.net.run_operation(name, rpc(GetTreasuryReport)) for name in ("anna", "bert", "cara")]
+    assert reports[0]["discrepancies"] == []
     assert all(item["currencies"] == reports[0]["currencies"] for item in reports)
     assert get_member_totals(reports[2], "anna")["sold"] == "20.00 EUR"
     assert get_member_totals(reports[2], "bert")["bought"] == "20.00 EUR"
 
 
-def test_quoted_fee_applies_despite_later_fee_change(post: FakeTransport) -> None:
-    net, anna = post.net, post.net["anna"]
+def test_quoted_fee_applies_despite_later_fee_change(transport: FakeTransport) -> None:
+    net, anna = transport.net, transport.net["anna"]
     set_policy(net, "fee_bp", 200)
     arguments = {"member": anna.member_id.hex(), "items": [["flour", 3]], "agreed": PRICE_LIMIT}
-    order = post.execute("cara", order_operations.buy_from_member, **arguments)["thread"]
+    order = transport.execute("cara", order_operations.buy_from_member, **arguments)["thread"]
     set_policy(net, "fee_bp", 500, net.clock.now_us // 1_000)
     assert net.run_operation("anna", order_operations.show_order, order=order)["coop_fee"]["text"] == "0.60 EUR"
     assert net.run_operation("cara", order_operations.show_order, order=order)["coop_fee"] is None, "buyers pay no fee"
-    post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
-    post.execute("cara", order_operations.submit_order_event, order=order, side="buyer", step="receive")
-    publish_all_accounts(post)
-    report = net.run_operation("bert", treasury_operations.show_treasury)
-    assert (get_member_totals(report, "anna")["fee"], report["differences"]) == ("0.60 EUR", [])
+    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
+    transport.execute("cara", order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    publish_all_accounts(transport)
+    report = net.run_operation("bert", rpc(GetTreasuryReport))
+    assert (get_member_totals(report, "anna")["fee"], report["discrepancies"]) == ("0.60 EUR", [])
 
 
-def test_fee_is_owed_even_if_the_quote_omits_it(post: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
-    set_policy(post.net, "fee_bp", 200)
+def test_fee_is_owed_even_if_the_quote_omits_it(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_policy(transport.net, "fee_bp", 200)
     monkeypatch.setattr(seller, "parameters", SimpleNamespace(get_int_parameter=lambda *_: 0))
-    buy_flour(post, "cara", 3)
-    publish_all_accounts(post)
-    assert (
-        get_member_totals(post.net.run_operation("bert", treasury_operations.show_treasury), "anna")["fee"]
-        == "0.60 EUR"
-    )
+    buy_flour(transport, "cara", 3)
+    publish_all_accounts(transport)
+    assert get_member_totals(transport.net.run_operation("bert", rpc(GetTreasuryReport)), "anna")["fee"] == "0.60 EUR"
 
 
-def test_unreported_sale_is_detected(post: FakeTransport) -> None:
-    thread_id = bytes.fromhex(buy_flour(post, "cara", 1))
-    post.net["anna"].context.write(lambda tables: tables.treasury_sales.set_order_sales(thread_id, []))
-    publish_all_accounts(post)
-    report = post.net.run_operation("cara", treasury_operations.show_treasury)
-    assert [(item["seller_name"], item["sold"]) for item in report["differences"]] == [("anna", None)]
+def test_unreported_sale_is_detected(transport: FakeTransport) -> None:
+    thread_id = bytes.fromhex(buy_flour(transport, "cara", 1))
+    transport.net["anna"].context.write(lambda tx: tx.treasury_sales.set_order_sales(thread_id, []))
+    publish_all_accounts(transport)
+    report = transport.net.run_operation("cara", rpc(GetTreasuryReport))
+    assert [(item["seller_name"], item["sold"]) for item in report["discrepancies"]] == [("anna", None)]
     assert get_member_totals(report, "anna")["sold"] == "30.00 EUR", "the buyer's figure is used"
 
 
-def test_accounts_are_published_at_most_hourly(post: FakeTransport) -> None:
-    publish_all_accounts(post)
-    buy_flour(post, "bert", 1)
-    before = post.net.run_operation("cara", treasury_operations.show_treasury)["currencies"]
-    post.net.run_operation("anna", write_accounts)
-    assert post.net.run_operation("cara", treasury_operations.show_treasury)["currencies"] == before
-    publish_all_accounts(post)
-    assert (
-        get_member_totals(post.net.run_operation("cara", treasury_operations.show_treasury), "anna")["sold"]
-        == "30.00 EUR"
-    )
+def test_accounts_are_published_at_most_hourly(transport: FakeTransport) -> None:
+    publish_all_accounts(transport)
+    buy_flour(transport, "bert", 1)
+    before = transport.net.run_operation("cara", rpc(GetTreasuryReport))["currencies"]
+    transport.net.run_operation("anna", write_accounts)
+    assert transport.net.run_operation("cara", rpc(GetTreasuryReport))["currencies"] == before
+    publish_all_accounts(transport)
+    assert get_member_totals(transport.net.run_operation("cara", rpc(GetTreasuryReport)), "anna")["sold"] == "30.00 EUR"
 
 
-def test_only_treasurer_records_entries_and_all_nodes_see_them(post: FakeTransport) -> None:
-    net = post.net
+def test_only_treasurer_records_entries_and_all_nodes_see_them(transport: FakeTransport) -> None:
+    net = transport.net
     fields = {"kind": "contribution", "amount": "250", "name": "Mill | Street", "description": 'a "gift"'}
     with pytest.raises(NodeError, match="Only the treasurer"):
-        net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
+        net.run_operation("cara", rpc(RecordJournalEntry), **fields)
     appoint_treasurer(net, "cara")
-    net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
-    net.run_operation("cara", treasury_operations.record_journal_entry, kind="expense", amount="0.01", name="x")
+    net.run_operation("cara", rpc(RecordJournalEntry), **fields)
+    net.run_operation("cara", rpc(RecordJournalEntry), kind="expense", amount="0.01", name="x")
     with pytest.raises(InvalidInputError, match="Invalid journal entry"):
-        net.run_operation("cara", treasury_operations.record_journal_entry, **{**fields, "kind": "loan"})
-    (euros,) = net.run_operation("bert", treasury_operations.show_treasury)["currencies"]
+        net.run_operation("cara", rpc(RecordJournalEntry), **{**fields, "kind": "loan"})
+    (euros,) = net.run_operation("bert", rpc(GetTreasuryReport))["currencies"]
     assert euros["balance"]["text"] == "249.99 EUR"
-    assert [(item["who"], item["by"]) for item in euros["undecided"]] == [("x", "cara")]
+    assert [(item["payee"], item["recorded_by"]) for item in euros["unapproved_entries"]] == [("x", "cara")]
 
 
 @pytest.mark.parametrize(
@@ -167,105 +162,101 @@ def test_only_treasurer_records_entries_and_all_nodes_see_them(post: FakeTranspo
         ({"amount": "0"}, "Invalid journal entry"),
         ({"amount": "1.5", "currency": "JPY"}, "1.5"),
         ({"amount": "1", "currency": "euros"}, "Invalid journal entry"),
-        ({"day": "2999-01-01"}, "cannot be in the future"),
-        ({"day": "31.12.2026"}, "in the form 2026-12-31"),
+        ({"date": "2999-01-01"}, "cannot be in the future"),
+        ({"date": "31.12.2026"}, "in the form 2026-12-31"),
         ({"url": "javascript:alert(1)"}, "must start with https"),
-        ({"kind": "expense", "vote": "ab"}, "No approved spending matches"),
+        ({"kind": "expense", "proposal": "ab"}, "No approved spending matches"),
         ({"period": "2026-13"}, "is not a valid period"),
     ],
 )
-def test_invalid_journal_entry_is_rejected(post: FakeTransport, fields: dict[str, str], message: str) -> None:
-    appoint_treasurer(post.net, "cara")
+def test_invalid_journal_entry_is_rejected(transport: FakeTransport, fields: dict[str, str], message: str) -> None:
+    appoint_treasurer(transport.net, "cara")
     with pytest.raises(InvalidInputError, match=message):
-        post.net.run_operation(
-            "cara", treasury_operations.record_journal_entry, **{"kind": "contribution", "amount": "1", **fields}
+        transport.net.run_operation(
+            "cara", rpc(RecordJournalEntry), **{"kind": "contribution", "amount": "1", **fields}
         )
 
 
-def test_former_treasurer_cannot_record_entries(post: FakeTransport) -> None:
-    net = post.net
+def test_former_treasurer_cannot_record_entries(transport: FakeTransport) -> None:
+    net = transport.net
     until_ms = net.clock.now_us // 1_000 + 60_000
     appoint_treasurer(net, "cara", until_ms)
-    net.run_operation("cara", treasury_operations.record_journal_entry, kind="contribution", amount="5")
+    net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount="5")
     net.clock.tick(2)
     with pytest.raises(NodeError, match="Only the treasurer"):
-        net.run_operation("cara", treasury_operations.record_journal_entry, kind="contribution", amount="5")
+        net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount="5")
     late = {"kind": "expense", "at_ms": until_ms + 1, "amount_minor": 400, "currency": "EUR"}
     net.run_operation(
-        "cara", lambda tables, core: (None, own_records.publish_records(tables, core, [("journal", b"late", late)]))
+        "cara", lambda tx, context: (None, own_records.publish_records(tx, context, [("journal", b"late", late)]))
     )
-    assert (
-        net.run_operation("bert", treasury_operations.show_treasury)["currencies"][0]["balance"]["text"] == "5.00 EUR"
-    )
+    assert net.run_operation("bert", rpc(GetTreasuryReport))["currencies"][0]["balance"]["text"] == "5.00 EUR"
 
 
-def test_fee_payment_counts_toward_its_stated_month(post: FakeTransport) -> None:
-    publish_all_accounts(post)
-    appoint_treasurer(post.net, "cara")
-    anna, now_ms = post.net["anna"].member_id.hex(), post.net.clock.now_us // 1_000
+def test_fee_payment_counts_toward_its_stated_month(transport: FakeTransport) -> None:
+    publish_all_accounts(transport)
+    appoint_treasurer(transport.net, "cara")
+    anna, now_ms = transport.net["anna"].member_id.hex(), transport.net.clock.now_us // 1_000
     month = str(sales.to_month(now_ms))
     for period in (f"{month[:4]}-{month[4:]}", "2001"):
-        post.net.run_operation(
-            "cara", treasury_operations.record_journal_entry, kind="fee", amount="0.10", member=anna, period=period
+        transport.net.run_operation(
+            "cara", rpc(RecordJournalEntry), kind="fee", amount="0.10", member=anna, period=period
         )
     assert (
-        get_member_totals(post.net.run_operation("bert", treasury_operations.show_treasury), "anna")["paid"]
-        == "0.10 EUR"
+        get_member_totals(transport.net.run_operation("bert", rpc(GetTreasuryReport)), "anna")["fee_paid"] == "0.10 EUR"
     )
     assert (
-        get_member_totals(post.net.run_operation("bert", treasury_operations.show_treasury, period="2001"), "anna")[
-            "owes"
+        get_member_totals(transport.net.run_operation("bert", rpc(GetTreasuryReport), period="2001"), "anna")[
+            "fee_outstanding"
         ]
         == "-0.10 EUR"
     )
 
 
-def test_patronage_refunds_match_on_all_nodes_and_add_up(post: FakeTransport) -> None:
-    net = post.net
-    buy_flour(post, "cara", 1)
-    publish_all_accounts(post)
+def test_patronage_refunds_match_on_all_nodes_and_add_up(transport: FakeTransport) -> None:
+    net = transport.net
+    buy_flour(transport, "cara", 1)
+    publish_all_accounts(transport)
     appoint_treasurer(net, "cara")
     set_policy(net, "refund_key", "trade")
-    net.run_operation("cara", treasury_operations.record_journal_entry, kind="contribution", amount="100.01")
-    net.run_operation("cara", treasury_operations.record_journal_entry, kind="expense", amount="10", name="Hall")
+    net.run_operation("cara", rpc(RecordJournalEntry), kind="contribution", amount="100.01")
+    net.run_operation("cara", rpc(RecordJournalEntry), kind="expense", amount="10", name="Hall")
     year = str(sales.to_month(net.clock.now_us // 1_000) // 100)
     bert = net["bert"].member_id.hex()
-    net.run_operation(
-        "cara", treasury_operations.record_journal_entry, kind="patronage_refund", amount="3", member=bert, period=year
-    )
-    reports = [
-        net.run_operation(name, treasury_operations.show_treasury)["currencies"][0] for name in ("anna", "bert", "cara")
-    ]
-    assert reports[0] == reports[1] | {"own_node": reports[0]["own_node"]} == reports[2]
-    parts = {item["member_name"]: item["refund"]["minor"] + item["refunded"]["minor"] for item in reports[0]["members"]}
+    net.run_operation("cara", rpc(RecordJournalEntry), kind="patronage_refund", amount="3", member=bert, period=year)
+    reports = [net.run_operation(name, rpc(GetTreasuryReport))["currencies"][0] for name in ("anna", "bert", "cara")]
+    assert reports[0] == reports[1] == reports[2]
+    parts = {
+        item["member_name"]: item["patronage_refund"]["minor"] + item["patronage_refund_paid"]["minor"]
+        for item in reports[0]["members"]
+    }
     assert parts == {"anna": 3_601, "bert": 2_400, "cara": 1_200}
     assert sum(parts.values()) + reports[0]["reserve"]["minor"] == 9_001, "income minus expenses is fully allocated"
 
 
-def test_report_includes_node_costs(post: FakeTransport) -> None:
-    net = post.net
-    net.run_operation("anna", treasury_operations.report_node_cost, amount="6.50")
-    net.run_operation("bert", treasury_operations.report_node_cost, amount="3.50", text="a small server")
-    (euros,) = net.run_operation("cara", treasury_operations.show_treasury)["currencies"]
-    assert (euros["nodes"]["members"], euros["nodes"]["month"]["text"]) == (2, "10.00 EUR")
-    net.run_operation("bert", treasury_operations.report_node_cost, amount="0")
-    assert net.run_operation("cara", treasury_operations.show_treasury)["currencies"][0]["nodes"]["members"] == 1
+def test_report_includes_node_costs(transport: FakeTransport) -> None:
+    net = transport.net
+    net.run_operation("anna", rpc(SetNodeCost), amount="6.50")
+    net.run_operation("bert", rpc(SetNodeCost), amount="3.50", description="a small server")
+    (euros,) = net.run_operation("cara", rpc(GetTreasuryReport))["currencies"]
+    assert (euros["node_costs"]["reporting_members"], euros["node_costs"]["total"]["text"]) == (2, "10.00 EUR")
+    net.run_operation("bert", rpc(SetNodeCost), amount="0")
+    assert net.run_operation("cara", rpc(GetTreasuryReport))["currencies"][0]["node_costs"]["reporting_members"] == 1
 
 
 @pytest.mark.parametrize("period", ["26", "2026-13", "2026-00", "soon"])
-def test_invalid_period_is_rejected(post: FakeTransport, period: str) -> None:
+def test_invalid_period_is_rejected(transport: FakeTransport, period: str) -> None:
     with pytest.raises(InvalidInputError, match="is not a valid period"):
-        post.net.run_operation("anna", treasury_operations.show_treasury, period=period)
+        transport.net.run_operation("anna", rpc(GetTreasuryReport), period=period)
 
 
 @pytest.fixture
-def net_with_journal(post: FakeTransport) -> InMemoryCoop:
+def net_with_journal(transport: FakeTransport) -> InMemoryCoop:
     """Return a co-op whose journal entries contain field separators and quotes."""
-    appoint_treasurer(post.net, "cara")
+    appoint_treasurer(transport.net, "cara")
     for kind, amount in (("contribution", "250"), ("rebate", "0.01"), ("expense", "0.12")):
         fields = {"kind": kind, "amount": amount, "name": 'A | "B"; \\ C', "description": "x ; y"}
-        post.net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
-    return post.net
+        transport.net.run_operation("cara", rpc(RecordJournalEntry), **fields)
+    return transport.net
 
 
 def test_hledger_computes_the_same_balance(net_with_journal: InMemoryCoop, tmp_path: Path) -> None:
@@ -273,9 +264,7 @@ def test_hledger_computes_the_same_balance(net_with_journal: InMemoryCoop, tmp_p
     if tool is None:
         pytest.skip("hledger is not installed")
     file = tmp_path / "treasury.journal"
-    file.write_text(
-        net_with_journal.run_operation("bert", treasury_operations.export_treasury_journal)["text"], "utf-8"
-    )
+    file.write_text(net_with_journal.run_operation("bert", rpc(ExportJournal))["text"], "utf-8")
     result = subprocess.run(
         [tool, "-f", str(file), "balance", "--no-total", "Assets"], capture_output=True, text=True, check=False
     )
@@ -284,30 +273,28 @@ def test_hledger_computes_the_same_balance(net_with_journal: InMemoryCoop, tmp_p
 
 
 def test_beancount_export_opens_accounts_and_escapes_text(net_with_journal: InMemoryCoop) -> None:
-    lines = net_with_journal.run_operation("bert", treasury_operations.export_treasury_journal, form="beancount")[
-        "text"
-    ].splitlines()
+    lines = net_with_journal.run_operation("bert", rpc(ExportJournal), format="beancount")["text"].splitlines()
     assert lines[0] == "2027-01-15 open Assets:Treasury"
     assert lines.count('2027-01-15 * "A / \'B\', / C" "x , y"') == 3
 
 
-def test_csv_export_escapes_formulas(post: FakeTransport) -> None:
-    net = post.net
+def test_csv_export_escapes_formulas(transport: FakeTransport) -> None:
+    net = transport.net
     appoint_treasurer(net, "cara")
-    net.run_operation("cara", treasury_operations.record_journal_entry, kind="rebate", amount="0.05", name="=1+1")
-    text = net.run_operation("bert", treasury_operations.export_treasury_journal, form="csv")["text"]
+    net.run_operation("cara", rpc(RecordJournalEntry), kind="rebate", amount="0.05", name="=1+1")
+    text = net.run_operation("bert", rpc(ExportJournal), format="csv")["text"]
     assert "'=1+1,0.05,EUR" in text
 
 
 def test_only_the_expense_exceeding_the_approval_is_flagged(
-    post: FakeTransport, monkeypatch: pytest.MonkeyPatch
+    transport: FakeTransport, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    appoint_treasurer(post.net, "cara")
+    appoint_treasurer(transport.net, "cara")
     approval = reports.ApprovedSpending(bytes(32), "Leaflets", 10_000, "EUR")
     monkeypatch.setattr(reports, "list_approved_spending", lambda *_: (approval,))
     for _ in range(2):
-        post.net.run_operation(
-            "cara", treasury_operations.record_journal_entry, kind="expense", amount="80", name="Print shop", vote="00"
+        transport.net.run_operation(
+            "cara", rpc(RecordJournalEntry), kind="expense", amount="80", name="Print shop", proposal="00"
         )
-    (euros,) = post.net.run_operation("bert", treasury_operations.show_treasury)["currencies"]
-    assert (len(euros["bookings"]), len(euros["undecided"])) == (2, 1)
+    (euros,) = transport.net.run_operation("bert", rpc(GetTreasuryReport))["currencies"]
+    assert (len(euros["entries"]), len(euros["unapproved_entries"])) == (2, 1)

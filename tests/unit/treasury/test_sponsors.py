@@ -13,11 +13,12 @@ from coopnode.protocol.governance import blocks as governance_blocks
 from coopnode.protocol.governance import parameters
 from coopnode.protocol.treasury import journal
 from coopnode.storage import Transaction
-from coopnode.treasury import operations as treasury_operations
 from coopnode.treasury import sponsors
 from coopnode.treasury.reports import PostedEntry
+from coopnode.treasury.rpc_schemas import RecordJournalEntry
 from coopnode.treasury.sponsors import FeaturedSponsor
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.treasury.test_reports import appoint_treasurer
 
 MILL = {"kind": "contribution", "amount": "250", "name": "Mill Street", "url": "https://mill.example"}
@@ -32,8 +33,8 @@ def net(tmp_path: Path) -> InMemoryCoop:
 
 
 def get_todays_sponsor(net: InMemoryCoop) -> FeaturedSponsor | None:
-    core = net["bert"].context
-    return core.database.read(lambda tables: sponsors.get_current_sponsor(tables, core, CatalogReader(tables, core)))
+    context = net["bert"].context
+    return context.database.read(lambda tx: sponsors.get_current_sponsor(tx, context, CatalogReader(tx, context)))
 
 
 def set_sponsor_policy(net: InMemoryCoop, value: str, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -42,7 +43,7 @@ def set_sponsor_policy(net: InMemoryCoop, value: str, monkeypatch: pytest.Monkey
 
 
 def test_sponsor_is_shown_only_if_enabled_by_vote(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    net.run_operation("anna", treasury_operations.record_journal_entry, **MILL, until="2999-12-31")
+    net.run_operation("anna", rpc(RecordJournalEntry), **MILL, until="2999-12-31")
     assert get_todays_sponsor(net) is None
     set_sponsor_policy(net, "yes", monkeypatch)
     assert get_todays_sponsor(net) == FeaturedSponsor("Mill Street", "https://mill.example")
@@ -56,7 +57,7 @@ def test_anonymous_expired_and_rebate_entries_are_not_shown(
     net: InMemoryCoop, fields: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     set_sponsor_policy(net, "yes", monkeypatch)
-    net.run_operation("anna", treasury_operations.record_journal_entry, **fields)
+    net.run_operation("anna", rpc(RecordJournalEntry), **fields)
     assert get_todays_sponsor(net) is None
 
 
@@ -65,7 +66,7 @@ def test_non_http_link_is_dropped(net: InMemoryCoop, monkeypatch: pytest.MonkeyP
     fields = {"kind": "contribution", "at_ms": 1, "amount_minor": 1, "currency": "EUR", "name": "x", "until_ms": 2**52}
     value = {**fields, "url": "javascript:alert(1)"}
     net.run_operation(
-        "anna", lambda tables, core: (None, own_records.publish_records(tables, core, [("journal", b"raw", value)]))
+        "anna", lambda tx, context: (None, own_records.publish_records(tx, context, [("journal", b"raw", value)]))
     )
     assert get_todays_sponsor(net) == FeaturedSponsor("x", "")
 
@@ -89,20 +90,18 @@ def test_rotation_is_seeded_by_the_last_block_before_the_round(tmp_path: Path) -
         net.create_member(f"new{number}")
         net.join(f"new{number}", net.create_invitation("anna"))
         net.sync_blocks()
-    core = net["anna"].context
-    membership = core.require_membership()
+    context = net["anna"].context
+    membership = context.require_membership()
 
-    def check_seeds(tables: Transaction) -> set[bytes]:
+    def check_seeds(tx: Transaction) -> set[bytes]:
         blocks = [
-            block
-            for data in tables.blocks.list_after(0, 99)
-            for block in governance_blocks.decode_certificate(data).blocks
+            block for data in tx.blocks.list_after(0, 99) for block in governance_blocks.decode_certificate(data).blocks
         ]
         seeds = set()
         for at_ms in sorted({0, *(block.time_ms + offset for block in blocks for offset in (0, 1))}):
             before = [membership.genesis.coop_id, *(block.block_id for block in blocks if block.time_ms < at_ms)]
-            assert sponsors.find_block_before(tables, membership, at_ms) == before[-1]
+            assert sponsors.find_block_before(tx, membership, at_ms) == before[-1]
             seeds.add(before[-1])
         return seeds
 
-    assert len(core.database.read(check_seeds)) > 3
+    assert len(context.database.read(check_seeds)) > 3

@@ -16,8 +16,17 @@ from coopnode.sales.orders import buyer
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.storefronts import earnings, licenses
 from coopnode.storage import Transaction
-from coopnode.treasury import operations as treasury_operations
+from coopnode.treasury.rpc_schemas import (
+    ExportJournal,
+    ExportStatements,
+    GetStatement,
+    GetTreasuryReport,
+    MarkStatementPaid,
+    RecordJournalEntry,
+    SetNodeCost,
+)
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 from tests.unit.treasury.test_reports import (
     FLOUR,
@@ -32,7 +41,7 @@ MONTH = "2027-01"
 
 
 @pytest.fixture
-def post(net: InMemoryCoop) -> FakeTransport:
+def transport(net: InMemoryCoop) -> FakeTransport:
     """Return three flour sellers that use central billing with a 2 % fee."""
     net.create_coop("anna", "bert", "cara")
     transport = FakeTransport(net)
@@ -44,61 +53,66 @@ def post(net: InMemoryCoop) -> FakeTransport:
     return transport
 
 
-def complete_order(post: FakeTransport, seller: str, buyer: str, quantity: int) -> str:
+def complete_order(transport: FakeTransport, seller: str, buyer: str, quantity: int) -> str:
     """Run an order for flour from request to receipt."""
-    member = post.net[seller].member_id.hex()
-    order = post.execute(
+    member = transport.net[seller].member_id.hex()
+    order = transport.execute(
         buyer, order_operations.buy_from_member, member=member, items=[["flour", quantity]], agreed=PRICE_LIMIT
     )["thread"]
-    post.execute(seller, order_operations.submit_order_event, order=order, side="seller", step="parcel")
-    post.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", step="receive")
+    transport.execute(seller, order_operations.submit_order_event, order=order, side="seller", step="parcel")
+    transport.execute(buyer, order_operations.submit_order_event, order=order, side="buyer", step="receive")
     return str(order)
 
 
-def get_balances(post: FakeTransport, name: str = "cara", field: str = "balance") -> dict[str, int]:
+def get_balances(transport: FakeTransport, name: str = "cara", field: str = "balance") -> dict[str, int]:
     """Return one field of every member's statement, as computed by the named node."""
-    (euros,) = post.net.run_operation(name, treasury_operations.show_statement, period=MONTH)["currencies"]
+    (euros,) = transport.net.run_operation(name, rpc(GetStatement), period=MONTH)["currencies"]
     return {row["member_name"]: row[field]["minor"] for row in euros["members"]}
 
 
-def test_all_nodes_compute_the_same_balanced_statements(post: FakeTransport) -> None:
-    complete_order(post, "anna", "bert", 2)
-    complete_order(post, "bert", "cara", 3)
-    complete_order(post, "cara", "anna", 1)
-    publish_all_accounts(post)
+def test_all_nodes_compute_the_same_balanced_statements(transport: FakeTransport) -> None:
+    complete_order(transport, "anna", "bert", 2)
+    complete_order(transport, "bert", "cara", 3)
+    complete_order(transport, "cara", "anna", 1)
+    publish_all_accounts(transport)
     responses = [
-        post.net.run_operation(name, treasury_operations.show_statement, period=MONTH)
-        for name in ("anna", "bert", "cara")
+        transport.net.run_operation(name, rpc(GetStatement), period=MONTH) for name in ("anna", "bert", "cara")
     ]
     assert responses[0]["currencies"] == responses[1]["currencies"] == responses[2]["currencies"]
-    assert get_balances(post) == {"anna": 2_140 - 1_070 - 40, "bert": 3_210 - 2_140 - 60, "cara": 1_070 - 3_210 - 20}
-    assert sum(get_balances(post).values()) + responses[0]["currencies"][0]["coop"]["minor"] == 0
-    (statement,) = responses[0]["bills"]
-    assert [(row["member_name"], row["sold"]["minor"], row["bought"]["minor"]) for row in statement["partners"]] == [
+    assert get_balances(transport) == {
+        "anna": 2_140 - 1_070 - 40,
+        "bert": 3_210 - 2_140 - 60,
+        "cara": 1_070 - 3_210 - 20,
+    }
+    assert sum(get_balances(transport).values()) + responses[0]["currencies"][0]["coop_fees"]["minor"] == 0
+    (statement,) = responses[0]["statements"]
+    assert [
+        (row["member_name"], row["sold"]["minor"], row["bought"]["minor"]) for row in statement["counterparties"]
+    ] == [
         ("bert", 2_140, 0),
         ("cara", 0, 1_070),
     ]
-    table = post.net.run_operation("bert", treasury_operations.export_statements, period=MONTH)["text"].splitlines()
+    table = transport.net.run_operation("bert", rpc(ExportStatements), period=MONTH)["text"].splitlines()
     assert table[1].endswith(",anna,EUR,21.40,0.00,10.70,0.00,0.40,10.30,10.30")
 
 
-def test_centrally_billed_order_cannot_be_paid_separately(post: FakeTransport) -> None:
-    net = post.net
+def test_centrally_billed_order_cannot_be_paid_separately(transport: FakeTransport) -> None:
+    net = transport.net
     net.run_operation("anna", invoice_operations.update_invoice_settings, data={"iban": "DE89370400440532013000"})
-    order = complete_order(post, "anna", "bert", 2)
+    order = complete_order(transport, "anna", "bert", 2)
     details = net.run_operation("bert", order_operations.show_order, order=order)
     assert (details["on_bill"], details["bill_month"]) == (True, 202701)
     with pytest.raises(InvalidInputError, match="Do not pay it separately"):
-        post.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
-    (invoice,) = post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="bill")[
-        "bills"
-    ]
+        transport.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
+    (invoice,) = transport.execute(
+        "anna", order_operations.submit_order_event, order=order, side="seller", step="bill"
+    )["bills"]
     assert (invoice["account"], invoice["due_ms"]) == (None, None)
     assert (
         "Settled through the co-op"
         in net.run_operation("bert", invoice_operations.export_document, order=order, paper="invoice")["ubl"]
     )
-    post.execute(
+    transport.execute(
         "anna",
         order_operations.submit_order_event,
         order=order,
@@ -106,112 +120,112 @@ def test_centrally_billed_order_cannot_be_paid_separately(post: FakeTransport) -
         step="paid",
         data={"amount_minor": 2_140},
     )
-    publish_all_accounts(post)
-    assert get_balances(post) == {"anna": -40, "bert": 0}, "only the fee remains after a direct payment"
+    publish_all_accounts(transport)
+    assert get_balances(transport) == {"anna": -40, "bert": 0}, "only the fee remains after a direct payment"
 
 
-def test_orders_placed_before_central_billing_are_paid_directly(post: FakeTransport) -> None:
-    set_policy(post.net, "central_billing", "no")
-    order = complete_order(post, "anna", "bert", 2)
-    set_policy(post.net, "central_billing", "yes")
-    assert not post.net.run_operation("bert", order_operations.show_order, order=order)["on_bill"]
-    post.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
-    publish_all_accounts(post)
-    assert get_balances(post) == {"anna": -40}
+def test_orders_placed_before_central_billing_are_paid_directly(transport: FakeTransport) -> None:
+    set_policy(transport.net, "central_billing", "no")
+    order = complete_order(transport, "anna", "bert", 2)
+    set_policy(transport.net, "central_billing", "yes")
+    assert not transport.net.run_operation("bert", order_operations.show_order, order=order)["on_bill"]
+    transport.execute("bert", order_operations.submit_order_event, order=order, side="buyer", step="pay")
+    publish_all_accounts(transport)
+    assert get_balances(transport) == {"anna": -40}
 
 
-def test_sale_reported_by_one_side_is_not_billed(post: FakeTransport) -> None:
-    complete_order(post, "anna", "bert", 2)
-    post.net.clock.tick(61)
-    post.net.run_operation("anna", write_accounts)
-    (mismatch,) = post.net.run_operation("cara", treasury_operations.show_statement, period=MONTH)["rests"]
+def test_sale_reported_by_one_side_is_not_billed(transport: FakeTransport) -> None:
+    complete_order(transport, "anna", "bert", 2)
+    transport.net.clock.tick(61)
+    transport.net.run_operation("anna", write_accounts)
+    (mismatch,) = transport.net.run_operation("cara", rpc(GetStatement), period=MONTH)["discrepancies"]
     assert (mismatch["seller_name"], mismatch["sold"]["minor"], mismatch["bought"]["minor"]) == ("anna", 2_140, 0)
-    assert get_balances(post) == {"anna": -40}
+    assert get_balances(transport) == {"anna": -40}
 
 
-def test_treasurer_settles_statements_without_counting_them_as_income(post: FakeTransport) -> None:
-    net = post.net
-    complete_order(post, "anna", "bert", 2)
-    publish_all_accounts(post)
+def test_treasurer_settles_statements_without_counting_them_as_income(transport: FakeTransport) -> None:
+    net = transport.net
+    complete_order(transport, "anna", "bert", 2)
+    publish_all_accounts(transport)
     anna, bert = (net[name].member_id.hex() for name in ("anna", "bert"))
     with pytest.raises(NodeError, match="Only the treasurer"):
-        net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, period=MONTH)
+        net.run_operation("cara", rpc(MarkStatementPaid), member=anna, period=MONTH)
     appoint_treasurer(net, "cara")
     for fields, message in (
         ({"period": "2027"}, "covers one month"),
-        ({"period": MONTH, "seen": "1.00 EUR"}, "has changed since"),
+        ({"period": MONTH, "expected_minor": 100}, "has changed since"),
         ({"period": MONTH, "currency": "chf"}, "no outstanding balance"),
         ({}, "no outstanding balance"),
     ):
         with pytest.raises(InvalidInputError, match=message):
-            net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, **fields)
-    net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH, seen="-21.40 EUR")
-    (treasury,) = net.run_operation("anna", treasury_operations.show_treasury)["currencies"]
-    assert (treasury["balance"]["minor"], treasury["passing"]["minor"], treasury["came_in"]["minor"]) == (
+            net.run_operation("cara", rpc(MarkStatementPaid), member=anna, **fields)
+    net.run_operation("cara", rpc(MarkStatementPaid), member=bert, period=MONTH, expected_minor=-2_140)
+    (treasury,) = net.run_operation("anna", rpc(GetTreasuryReport))["currencies"]
+    assert (treasury["balance"]["minor"], treasury["pass_through"]["minor"], treasury["income"]["minor"]) == (
         2_140,
         2_140,
         0,
     )
-    net.run_operation("cara", treasury_operations.mark_statement_paid, member=anna, period=MONTH)
-    (treasury,) = net.run_operation("anna", treasury_operations.show_treasury)["currencies"]
-    assert (treasury["balance"]["minor"], treasury["passing"]["minor"], treasury["came_in"]["minor"]) == (40, 0, 40)
-    assert get_balances(post, "bert", "outstanding") == {"anna": 0, "bert": 0}
-    journal = net.run_operation("bert", treasury_operations.export_treasury_journal, form="beancount")["text"]
+    net.run_operation("cara", rpc(MarkStatementPaid), member=anna, period=MONTH)
+    (treasury,) = net.run_operation("anna", rpc(GetTreasuryReport))["currencies"]
+    assert (treasury["balance"]["minor"], treasury["pass_through"]["minor"], treasury["income"]["minor"]) == (40, 0, 40)
+    assert get_balances(transport, "bert", "outstanding") == {"anna": 0, "bert": 0}
+    journal = net.run_operation("bert", rpc(ExportJournal), format="beancount")["text"]
     assert journal.count("open Liabilities:Members") == 1
 
 
-def test_repeated_settlement_is_recorded_once(post: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
-    net = post.net
-    complete_order(post, "anna", "bert", 2)
-    publish_all_accounts(post)
+def test_repeated_settlement_is_recorded_once(transport: FakeTransport, monkeypatch: pytest.MonkeyPatch) -> None:
+    net = transport.net
+    complete_order(transport, "anna", "bert", 2)
+    publish_all_accounts(transport)
     appoint_treasurer(net, "cara")
     bert = net["bert"].member_id.hex()
     with monkeypatch.context() as patch:
         patch.setattr(NodeContext, "publish", lambda *_: PostCommit())
-        net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
+        net.run_operation("cara", rpc(MarkStatementPaid), member=bert, period=MONTH)
         with pytest.raises(InvalidInputError, match="no outstanding balance"):
-            net.run_operation("cara", treasury_operations.mark_statement_paid, member=bert, period=MONTH)
-    net.run_operation("cara", treasury_operations.report_node_cost, amount="1")
-    assert get_balances(post, "anna", "outstanding")["bert"] == 0
+            net.run_operation("cara", rpc(MarkStatementPaid), member=bert, period=MONTH)
+    net.run_operation("cara", rpc(SetNodeCost), amount="1")
+    assert get_balances(transport, "anna", "outstanding")["bert"] == 0
 
 
 @pytest.mark.parametrize("kind", ["payment", "payout"])
-def test_partial_payment_requires_member_and_month(post: FakeTransport, kind: str) -> None:
-    appoint_treasurer(post.net, "cara")
+def test_partial_payment_requires_member_and_month(transport: FakeTransport, kind: str) -> None:
+    appoint_treasurer(transport.net, "cara")
     fields: dict[str, str] = {"kind": kind, "amount": "1"}
     with pytest.raises(InvalidInputError, match="Select a member"):
-        post.net.run_operation("cara", treasury_operations.record_journal_entry, **fields)
+        transport.net.run_operation("cara", rpc(RecordJournalEntry), **fields)
     with pytest.raises(InvalidInputError, match="Specify the month"):
-        post.net.run_operation(
-            "cara", treasury_operations.record_journal_entry, **fields, member=post.net["anna"].member_id.hex()
+        transport.net.run_operation(
+            "cara", rpc(RecordJournalEntry), **fields, member=transport.net["anna"].member_id.hex()
         )
 
 
 @pytest.mark.parametrize("by_guest", [False, True])
-def test_storefront_commission_appears_on_both_statements(post: FakeTransport, by_guest: bool) -> None:
+def test_storefront_commission_appears_on_both_statements(transport: FakeTransport, by_guest: bool) -> None:
     """Anna's flour is sold through bert's storefront, to cara or to a guest on bert's node."""
-    net, bert = post.net, post.net["bert"].member_id
-    post.execute("anna", licenses.grant_license, data={"commission_bp": 1_000})
+    net, bert = transport.net, transport.net["bert"].member_id
+    transport.execute("anna", licenses.grant_license, data={"commission_bp": 1_000})
     via = {"via": {"member": bert, "storefront": "corner"}}
 
-    def place_order(tables: Transaction, core: NodeContext) -> tuple[Any, PostCommit]:
-        box, agreed = MessageBox(tables, core), buyer.PriceLimit(10_000, "EUR")
+    def place_order(tx: Transaction, context: NodeContext) -> tuple[Any, PostCommit]:
+        box, agreed = MessageBox(tx, context), buyer.PriceLimit(10_000, "EUR")
         seat = buyer.GUEST_SEAT if by_guest else buyer.MEMBER_SEAT
         thread_id = buyer.request_quote(
             box, net["anna"].member_id, [("flour", 2)], via, {}, bytes(16), seat=seat, price_limit=agreed
         )
         return thread_id.hex(), box.post_commit
 
-    order = post.execute("bert" if by_guest else "cara", place_order)
-    post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
-    post.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="complete")
-    publish_all_accounts(post)
+    order = transport.execute("bert" if by_guest else "cara", place_order)
+    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="parcel")
+    transport.execute("anna", order_operations.submit_order_event, order=order, side="seller", step="complete")
+    publish_all_accounts(transport)
     bought = 0 if by_guest else 2_140
-    balances_by_member = get_balances(post)
+    balances_by_member = get_balances(transport)
     assert balances_by_member == {"anna": bought - 200 - 40, "bert": 200, **({} if by_guest else {"cara": -bought})}
-    assert not net.run_operation("cara", treasury_operations.show_statement, period=MONTH)["rests"]
+    assert not net.run_operation("cara", rpc(GetStatement), period=MONTH)["discrepancies"]
     (owed,) = net.run_operation("anna", earnings.list_commissions)["owed"]
     assert (owed["due"]["minor"], owed["on_bill"]["minor"], owed["open"]["minor"]) == (200, 200, 0)
     with pytest.raises(NotFoundError, match="No commission is due"):
         net.run_operation("anna", earnings.mark_commissions_paid, member="bert", owed=True)
-    assert net.run_operation("cara", treasury_operations.show_treasury)["differences"] == []
+    assert net.run_operation("cara", rpc(GetTreasuryReport))["discrepancies"] == []

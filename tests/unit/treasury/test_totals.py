@@ -40,20 +40,22 @@ def random_entry(rng: random.Random) -> AccountEntry:
             else SalesTotal()
         )
 
-    pooled = GroupBuyFees(*(rng.randrange(9) for _ in range(3))) if rng.random() < 0.3 else GroupBuyFees()
-    return AccountEntry(random_total(), random_total(), BilledAmounts(rng.randrange(2)), BilledAmounts(), pooled)
+    group_buy_fees = GroupBuyFees(*(rng.randrange(9) for _ in range(3))) if rng.random() < 0.3 else GroupBuyFees()
+    return AccountEntry(
+        random_total(), random_total(), BilledAmounts(rng.randrange(2)), BilledAmounts(), group_buy_fees
+    )
 
 
-def write_account(tables: Transaction, member_id: bytes, changes: dict[AccountKey, AccountEntry | None]) -> None:
+def write_account(tx: Transaction, member_id: bytes, changes: dict[AccountKey, AccountEntry | None]) -> None:
     """Apply changes to a member's published account."""
-    stream = tables.catalogs.get_or_create_stream(StreamId(member_id, STREAM_MEMBERS))
+    stream = tx.catalogs.get_or_create_stream(StreamId(member_id, STREAM_MEMBERS))
     rows = {
-        place.to_key(): None
+        account_key.to_key(): None
         if entry is None
-        else records.encode_record(ACCOUNT_COLLECTION, place.to_key(), entry.to_value())
-        for place, entry in changes.items()
+        else records.encode_record(ACCOUNT_COLLECTION, account_key.to_key(), entry.to_value())
+        for account_key, entry in changes.items()
     }
-    tables.catalogs.apply_deltas(stream, {ACCOUNT_COLLECTION: rows})
+    tx.catalogs.apply_deltas(stream, {ACCOUNT_COLLECTION: rows})
 
 
 def fake_membership(*former_members: bytes) -> Any:
@@ -61,13 +63,13 @@ def fake_membership(*former_members: bytes) -> Any:
     return SimpleNamespace(roster=SimpleNamespace(is_member=lambda member_id: member_id not in former_members))
 
 
-def assert_totals_match(tables: Transaction, membership: Any, expected_accounts: AccountsByMember) -> None:
+def assert_totals_match(tx: Transaction, membership: Any, expected_accounts: AccountsByMember) -> None:
     for period in (YEAR, ALL):
         in_period = {
             item: {p: e for p, e in entries.items() if period.contains(p.month)}
             for item, entries in expected_accounts.items()
         }
-        actual, expected = LedgerSnapshot(tables, membership).reconcile(period), accounts.reconcile_accounts(in_period)
+        actual, expected = LedgerSnapshot(tx, membership).reconcile(period), accounts.reconcile_accounts(in_period)
         assert actual.totals == {
             key: item for key, item in sorted(expected.totals.items()) if item != accounts.MemberTotals()
         }
@@ -76,63 +78,61 @@ def assert_totals_match(tables: Transaction, membership: Any, expected_accounts:
             k: item for k, item in expected.fees.items() if item
         }
         assert {
-            item: entries
-            for item, entries in LedgerSnapshot(tables, membership).get_accounts(period).items()
-            if entries
+            item: entries for item, entries in LedgerSnapshot(tx, membership).get_accounts(period).items() if entries
         } == {item: entries for item, entries in in_period.items() if entries}
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Database:
+def database(tmp_path: Path) -> Database:
     return open_database(tmp_path / "node.db")
 
 
-def test_stored_totals_match_full_recomputation(store: Database) -> None:
+def test_stored_totals_match_full_recomputation(database: Database) -> None:
     rng, membership = random.Random(8), fake_membership()
     expected_accounts: AccountsByMember = {member_id: {} for member_id in MEMBERS}
-    core: Any = SimpleNamespace(membership=membership)
+    context: Any = SimpleNamespace(membership=membership)
     for _ in range(60):
         author = rng.choice(MEMBERS)
-        place = AccountKey(rng.choice(MONTHS), rng.choice(("EUR", "CHF")), rng.choice(MEMBERS))
+        account_key = AccountKey(rng.choice(MONTHS), rng.choice(("EUR", "CHF")), rng.choice(MEMBERS))
         entry = random_entry(rng) if rng.random() < 0.8 else None
-        store.write(write_account, author, {place: entry})
-        expected_accounts[author].pop(place, None)
+        database.write(write_account, author, {account_key: entry})
+        expected_accounts[author].pop(account_key, None)
         if entry is not None:
-            expected_accounts[author][place] = entry
+            expected_accounts[author][account_key] = entry
         if rng.random() < 0.4:
-            store.write(totals.update_stored_totals, core, rng.randrange(1, 3))
-        store.read(assert_totals_match, membership, expected_accounts)
-    while store.write(totals.update_stored_totals, core, 1):
+            database.write(totals.update_stored_totals, context, rng.randrange(1, 3))
+        database.read(assert_totals_match, membership, expected_accounts)
+    while database.write(totals.update_stored_totals, context, 1):
         pass
-    store.read(assert_totals_match, membership, expected_accounts)
+    database.read(assert_totals_match, membership, expected_accounts)
 
 
-def test_former_members_account_is_ignored(store: Database) -> None:
+def test_former_members_account_is_ignored(database: Database) -> None:
     anna, bert = MEMBERS[:2]
     sold = AccountEntry(SalesTotal(1_000, 20, 1, bytes(32)))
     bought = AccountEntry(SalesTotal(), SalesTotal(1_000, 20, 1, bytes(32)))
-    store.write(write_account, anna, {AccountKey(202612, "EUR", bert): sold, AccountKey(202612, "EUR", anna): sold})
-    store.write(write_account, bert, {AccountKey(202612, "EUR", anna): bought})
-    store.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9)  # type: ignore[arg-type]
-    actual = store.read(lambda tables: LedgerSnapshot(tables, fake_membership(anna)).reconcile(YEAR)).totals
+    database.write(write_account, anna, {AccountKey(202612, "EUR", bert): sold, AccountKey(202612, "EUR", anna): sold})
+    database.write(write_account, bert, {AccountKey(202612, "EUR", anna): bought})
+    database.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9)  # type: ignore[arg-type]
+    actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership(anna)).reconcile(YEAR)).totals
     assert (actual[anna, "EUR"].fee_minor, actual[bert, "EUR"].patronage_purchases_minor) == (20, 0), (
         "the buyer's figures are used"
     )
 
 
-def test_overflowing_account_is_ignored(store: Database) -> None:
+def test_overflowing_account_is_ignored(database: Database) -> None:
     anna, bert = MEMBERS[:2]
     oversized = AccountEntry(SalesTotal(2**53, 0, 1, bytes(32)))
-    store.write(
+    database.write(
         write_account, anna, {AccountKey(202612, "EUR", bytes([index]) * 20): oversized for index in range(200)}
     )
-    store.write(
+    database.write(
         write_account, bert, {AccountKey(202612, "EUR", anna): AccountEntry(SalesTotal(1_000, 20, 1, bytes(32)))}
     )
-    assert store.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9) == 0  # type: ignore[arg-type]
-    actual = store.read(lambda tables: LedgerSnapshot(tables, fake_membership()).reconcile(YEAR)).totals
+    assert database.write(totals.update_stored_totals, SimpleNamespace(membership=fake_membership()), 9) == 0  # type: ignore[arg-type]
+    actual = database.read(lambda tx: LedgerSnapshot(tx, fake_membership()).reconcile(YEAR)).totals
     assert (actual[anna, "EUR"].sold_minor, actual[bert, "EUR"].sold_minor) == (0, 1_000)
 
 
-def test_node_without_coop_computes_no_totals(store: Database) -> None:
-    assert store.write(totals.update_stored_totals, SimpleNamespace(membership=None), 9) == 0  # type: ignore[arg-type]
+def test_node_without_coop_computes_no_totals(database: Database) -> None:
+    assert database.write(totals.update_stored_totals, SimpleNamespace(membership=None), 9) == 0  # type: ignore[arg-type]

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from coopnode import treasury
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.governance.members.rpc_schemas import LeaveCoop
@@ -25,6 +24,7 @@ from coopnode.sales.orders import buyer
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.orders.buyer import PriceLimit
 from coopnode.storage import Transaction
+from coopnode.treasury.rpc_schemas import GetTreasuryReport
 from coopnode.treasury.totals import AccountingPeriod, LedgerSnapshot
 from tests.support.rpc import rpc
 from tests.support.voting import advance_time, get_coop_state, run_poll
@@ -384,7 +384,7 @@ def test_accounts_separate_group_purchase_from_shares(group_buy_env: GroupBuyEnv
         )
         group_buy_env.do("bert", order_operations.submit_order_event, order=thread_id, side="seller", step="complete")
     publish_all_accounts(group_buy_env.post)
-    (euros,) = group_buy_env.net.run_operation("dora", treasury.operations.show_treasury)["currencies"]
+    (euros,) = group_buy_env.net.run_operation("dora", rpc(GetTreasuryReport))["currencies"]
     assert {item["member_name"]: item["fee"]["minor"] for item in euros["members"]} == {
         "anna": 114,
         "bert": 0,

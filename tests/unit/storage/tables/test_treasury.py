@@ -15,29 +15,25 @@ SALE = TreasurySaleRow(b"s" * 32, THREAD, 202612, "EUR", ANNA, False, 1_000, 20,
 
 def test_late_group_buy_fee_marks_report_as_unpublished(tmp_path: Path) -> None:
     db = open_database(tmp_path / "node.db")
-    db.write(lambda tables: tables.treasury_sales.set_order_sales(THREAD, [SALE]))
-    db.write(lambda tables: tables.treasury_sales.mark_published(202612, "EUR", ANNA))
-    db.write(lambda tables: tables.treasury_sales.set_order_sales(THREAD, [SALE]))
-    assert db.read(lambda tables: tables.treasury_sales.list_unpublished_accounts()) == []
+    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE]))
+    db.write(lambda tx: tx.treasury_sales.mark_published(202612, "EUR", ANNA))
+    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [SALE]))
+    assert db.read(lambda tx: tx.treasury_sales.list_unpublished_accounts()) == []
     updated = replace(SALE, group_buy_fee_minor=20)
-    db.write(lambda tables: tables.treasury_sales.set_order_sales(THREAD, [updated]))
-    assert db.read(lambda tables: tables.treasury_sales.list_unpublished_accounts()) == [(202612, "EUR", ANNA)]
-    assert db.read(lambda tables: tables.treasury_sales.list_by_account(202612, "EUR", ANNA)) == [updated]
+    db.write(lambda tx: tx.treasury_sales.set_order_sales(THREAD, [updated]))
+    assert db.read(lambda tx: tx.treasury_sales.list_unpublished_accounts()) == [(202612, "EUR", ANNA)]
+    assert db.read(lambda tx: tx.treasury_sales.list_by_account(202612, "EUR", ANNA)) == [updated]
 
 
 def test_group_buy_totals_cover_all_months(tmp_path: Path) -> None:
     db, bert, cara = open_database(tmp_path / "node.db"), b"b" * 20, b"c" * 20
     group_buy, plain = MemberTotals(group_buy_fee_minor=20), MemberTotals(supplier_fee_minor=5)
     db.write(
-        lambda tables: tables.treasury_totals.add_totals(
-            202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)}
-        )
+        lambda tx: tx.treasury_totals.add_totals(202611, {(member, "EUR"): plain for member in (ANNA, bert, cara)})
     )
-    db.write(lambda tables: tables.treasury_totals.add_totals(202612, {(ANNA, "EUR"): group_buy}))
+    db.write(lambda tx: tx.treasury_totals.add_totals(202612, {(ANNA, "EUR"): group_buy}))
     totals = db.read(
-        lambda tables: [
-            tables.treasury_totals.list_group_buy_totals(202612, extra_members) for extra_members in ((), [bert])
-        ]
+        lambda tx: [tx.treasury_totals.list_group_buy_totals(202612, extra_members) for extra_members in ((), [bert])]
     )
     assert totals[0] == [(202611, ANNA, "EUR", plain), (202612, ANNA, "EUR", group_buy)]
     assert totals[1] == [(202611, ANNA, "EUR", plain), (202611, bert, "EUR", plain), (202612, ANNA, "EUR", group_buy)]

@@ -3,14 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from coopnode.catalog.schemas import PriceSchema
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.treasury.accounts import BilledAmounts
+from coopnode.protocol.treasury.accounts import (
+    AccountDiscrepancy,
+    AccountReconciliation,
+    BilledAmounts,
+    MemberTotals,
+    SalesTotal,
+)
 from coopnode.protocol.treasury.statements import MemberStatement, StatementDiscrepancy, StatementLine, StatementRun
+from coopnode.treasury import reports
 from coopnode.treasury import statements as treasury_statements
+from coopnode.treasury.rpc_schemas import TreasuryMonthView
+from coopnode.treasury.totals import LedgerSnapshot
 from coopnode.web.rendering import treasury
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, RunningNode, running_node
@@ -39,8 +50,8 @@ async def member(node: RunningNode) -> AdminSession:
 @pytest.fixture
 def treasurer(node: RunningNode) -> None:
     """Make Anna the treasurer without an election."""
-    core = node.node.context
-    core.require_membership().roster.offices["treasurer"] = ((core.member_id, 2**50),)  # type: ignore[index]
+    context = node.node.context
+    context.require_membership().roster.offices["treasurer"] = ((context.member_id, 2**50),)  # type: ignore[index]
 
 
 async def test_treasury_requires_login_and_treasurer_to_write(node: RunningNode, member: AdminSession) -> None:
@@ -61,11 +72,41 @@ async def test_treasurer_records_and_exports_entries(member: AdminSession, treas
         assert text in page.text
     invalid = await member.post_form("/admin/treasury", kind="fee", amount="5", description="<i>kept</i>")
     assert (invalid.status, "Select a member" in invalid.text, "&lt;i&gt;kept" in invalid.text) == (400, True, True)
-    export = await member.get("/admin/treasury/export?form=csv")
+    export = await member.get("/admin/treasury/export?format=csv")
     assert "contribution,Mill <b>Street</b>,250.00,EUR,for the hall" in export.text
     assert "attachment" in export.headers["Content-Disposition"]
-    assert (await member.get("/admin/treasury/export?form=pdf")).status == 400
+    assert (await member.get("/admin/treasury/export?format=pdf")).status == 400
     assert (await member.get("/admin/treasury?period=soon")).status == 400
+
+
+async def test_report_shows_members_chart_approvals_and_discrepancies(
+    member: AdminSession, treasurer: None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    me, other = member.node.node.context.member_id, b"o" * 20
+    reconciliation = AccountReconciliation(
+        {(me, "EUR"): MemberTotals(10_000, fee_minor=200, guest_sales_minor=300, patronage_sales_minor=1)},
+        (AccountDiscrepancy(202612, "EUR", me, other, SalesTotal(700, 14, 1), None),),
+        {(202611, "EUR"): 150, (202612, "EUR"): 50},
+    )
+    approval = reports.ApprovedSpending(bytes(32), "Leaflets", 500, "EUR")
+    monkeypatch.setattr(LedgerSnapshot, "reconcile", lambda *_: reconciliation)
+    monkeypatch.setattr(reports, "list_approved_spending", lambda *_: (approval,))
+    monkeypatch.setattr(parameters, "get_choice_parameter", lambda *_: "sales")
+    await member.post_form("/admin/treasury", kind="contribution", amount="108")
+    await member.post_form("/admin/treasury", kind="expense", amount="8", name="Printer", proposal="00")
+    await member.post_form("/admin/treasury/cost", amount="6.50")
+    response = await member.get("/admin/treasury")
+    for text in (
+        "You owe the co-op €2.00",
+        "refund so far is €",
+        "€3.00 to guests",
+        "€8.00 Printer",
+        "Leaflets: €5.00",
+        "€7.00 in sales",
+    ):
+        assert text in parse_page(response).text
+    assert '<rect class="expenses"' in response.text
+    assert 'value="6.50"' in response.text
 
 
 async def test_sponsor_is_shown_only_if_policy_allows(
@@ -81,11 +122,12 @@ async def test_sponsor_is_shown_only_if_policy_allows(
 
 
 def test_chart_bars_stay_within_bounds() -> None:
-    months = [{"came_in": {"minor": minor}, "went_out": {"minor": 50}} for minor in (0, 1, 100)]
+    euros = partial(PriceSchema.from_minor, currency="EUR")
+    months = [TreasuryMonthView(202612, euros(0), euros(minor), euros(50)) for minor in (0, 1, 100)]
     chart = treasury.build_monthly_chart(months, 200)
-    assert [bar["high"] for bar in chart["bars"]] == [0, 25, 1, 25, 50, 25]
-    assert all(bar["y"] + bar["high"] == 100 and bar["x"] + chart["wide"] <= 1_000 for bar in chart["bars"])
-    assert chart["line"] == 0
+    assert [bar["height"] for bar in chart["bars"]] == [0, 25, 1, 25, 50, 25]
+    assert all(bar["y"] + bar["height"] == 100 and bar["x"] + chart["bar_width"] <= 1_000 for bar in chart["bars"])
+    assert chart["line_y"] == 0
     assert treasury.build_monthly_chart([], 0)["bars"] == []
 
 
@@ -94,13 +136,15 @@ async def test_treasurer_views_and_settles_a_statement(
 ) -> None:
     me, other = member.node.node.context.member_id, b"o" * 20
     line = StatementLine(202612, "EUR", me, other, BilledAmounts(10_000, 500))
-    rest = StatementDiscrepancy(202612, "EUR", other, me, BilledAmounts(700), BilledAmounts())
+    discrepancy = StatementDiscrepancy(202612, "EUR", other, me, BilledAmounts(700), BilledAmounts())
     statements = {
         (me, "EUR"): MemberStatement(10_000, 500, fee_minor=200),
         (other, "EUR"): MemberStatement(0, 0, 10_000, 500),
     }
     monkeypatch.setattr(
-        treasury_statements, "load_statements", lambda *_: StatementRun(statements, (line,), (rest,), {"EUR": 200})
+        treasury_statements,
+        "load_statements",
+        lambda *_: StatementRun(statements, (line,), (discrepancy,), {"EUR": 200}),
     )
     page = parse_page(await member.get("/admin/treasury/statement?period=2026-12"))
     for text in ("Statement for 2026-12", "The co-op owes you: €93.00", "€95.00", "-€95.00", "€7.00 in billable sales"):
@@ -112,9 +156,9 @@ async def test_treasurer_views_and_settles_a_statement(
     export = await member.get("/admin/treasury/statement?period=2026-12&format=csv")
     assert "anna,EUR,100.00,5.00,0.00,0.00,2.00,93.00,93.00" in export.text
     fields = {"member": me.hex(), "period": "2026-12", "currency": "EUR"}
-    changed = await member.post_form("/admin/treasury/statement", **fields, seen="94.00 EUR")
+    changed = await member.post_form("/admin/treasury/statement", **fields, expected_minor="9400")
     assert (changed.status, "has changed since" in changed.text) == (400, True)
-    assert (await member.post_form("/admin/treasury/statement", **fields, seen="93.00 EUR")).status == 303
+    assert (await member.post_form("/admin/treasury/statement", **fields, expected_minor="9300")).status == 303
     journal = parse_page(await member.get("/admin/treasury")).text
     assert "Statement payout 2026-12" in journal
     assert "€95.00 was paid to sellers for orders that buyers have not paid" in journal
