@@ -81,9 +81,9 @@ def store_catalog(
         record_count=sum(summary.count for summary in summaries),
         record_bytes=sum(summary.size for summary in summaries),
         since_rev=0,
-        ops_root=ZERO_HASH,
-        ops_count=0,
-        ops_bytes=0,
+        delta_root=ZERO_HASH,
+        delta_op_count=0,
+        delta_bytes=0,
     )
     data = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, keys.signing_seed).to_bytes()
     head = catalog_head.decode_head(data)

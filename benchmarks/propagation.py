@@ -271,7 +271,7 @@ def benchmark_quota_flood(
     nodes: int = 8, seconds: float = 20.0, quota_per_minute: int = 60, factor: int = 100
 ) -> Iterator[BenchmarkResult]:
     """Measure the effect on other members of one that publishes at 100 times its quota."""
-    policy = {"quota_active_heads_a_minute": quota_per_minute}
+    policy = {"quota_active_heads_per_minute": quota_per_minute}
     rate = (nodes - 1) * quota_per_minute / 60 / 2
     unflooded = measure_propagation(set_stock, rate, nodes, seconds, flood=QuotaFlood(0.0), policy=policy)
     flood = QuotaFlood(factor * quota_per_minute / 60)

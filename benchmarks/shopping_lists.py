@@ -111,8 +111,8 @@ def _generate_catalog(
     profile = {"name": f"Shop {number}", "place": location, "opening_hours": "Mo-Sa 08:00-18:30"}
     collections[PROFILE] = {PROFILE_KEY: records.encode_record(PROFILE, PROFILE_KEY, profile)}
     if number % 2:
-        terms = {"kind": "delivery", "name": "parcel", "fee_minor": 490, "free_from_minor": 5_000, "currency": "EUR"}
-        collections[POLICY] = {b"delivery/parcel": records.encode_record(POLICY, b"delivery/parcel", terms)}
+        terms = {"kind": "shipping", "name": "parcel", "fee_minor": 490, "free_from_minor": 5_000, "currency": "EUR"}
+        collections[POLICY] = {b"shipping/parcel": records.encode_record(POLICY, b"shipping/parcel", terms)}
     return collections
 
 

@@ -133,10 +133,10 @@ def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[Json]:
 def describe_rate_quota(quota: AuthorQuota, bucket: str) -> str:
     """Describe one rate limit of a quota. *bucket* names a field of the publication cost."""
     return {
-        "heads": _("{number} publications per minute", number=format_integer(quota.heads_a_minute)),
-        "statements": _("{number} statements per minute", number=format_integer(quota.statements_a_minute)),
-        "ops": _("{number} changed records per minute", number=format_integer(quota.ops_a_minute)),
-        "bytes": _("{number} bytes per minute", number=format_integer(quota.bytes_a_minute)),
+        "heads": _("{number} publications per minute", number=format_integer(quota.heads_per_minute)),
+        "statements": _("{number} statements per minute", number=format_integer(quota.statements_per_minute)),
+        "changes": _("{number} changed records per minute", number=format_integer(quota.changes_per_minute)),
+        "bytes": _("{number} bytes per minute", number=format_integer(quota.bytes_per_minute)),
     }[bucket]
 
 

@@ -117,11 +117,11 @@ class ListingSchema(ApiResponse, frozen=True, kw_only=True):
     gtin: str = ""
     unit: Annotated[str, describe_field("UN/ECE Recommendation 20: KGM, LTR, C62.")] = ""
     pack_milli: Annotated[int | None, describe_field("Content of one unit of sale, in thousandths of `unit`.")] = None
-    minimum: Annotated[int | None, describe_field("Minimum order quantity.")] = None
+    min_quantity: Annotated[int | None, describe_field("Minimum order quantity.")] = None
     weight_g: int | None = None
     tax_bp: Annotated[int | None, describe_field("Tax rate in basis points.")] = None
     tax_included: Annotated[bool | None, describe_field("Whether the price includes tax.")] = None
-    price_steps: Annotated[
+    price_tiers: Annotated[
         tuple[tuple[int, int], ...],
         describe_field("Price tiers as (minimum quantity, unit price in minor units)."),
     ] = ()

@@ -1,4 +1,4 @@
-"""Members' shipping terms, read from `policy` records of kind `delivery`.
+"""Members' shipping terms, read from `policy` records of kind `shipping`.
 
 A method is offered only to buyers it reaches, and applies only to goods in its currency. Amounts are in minor units.
 See protocol/spec/catalog.md.
@@ -19,8 +19,8 @@ from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_KEY_BYTES, STREAM_PUBLIC
 from coopnode.storage import Transaction
 
-DELIVERY = "delivery"
-_PREFIX = b"delivery/"
+SHIPPING_KIND = "shipping"
+_PREFIX = b"shipping/"
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +73,7 @@ def derive_shipping_key(name: str) -> bytes:
 
 def parse_shipping_terms(key: bytes, value: Mapping[str, Any]) -> ShippingTerms | None:
     """Return the shipping terms in a policy, or None if it is not a delivery policy with a fee."""
-    if value["kind"] != DELIVERY or "fee_minor" not in value:
+    if value["kind"] != SHIPPING_KIND or "fee_minor" not in value:
         return None
     days = value.get("days")
     return ShippingTerms(

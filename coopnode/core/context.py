@@ -323,7 +323,7 @@ class NodeContext:
             return False
         previous_head = self.publisher.get_own_head(tx)
         size = 0 if previous_head is None else previous_head.record_bytes
-        cost = QuotaCost(heads=1, ops=count) if count <= MAX_DELTA_OPS else QuotaCost(heads=1, bytes=size)
+        cost = QuotaCost(heads=1, changes=count) if count <= MAX_DELTA_OPS else QuotaCost(heads=1, bytes=size)
         now_ms, account = self.env.monotonic_ms(), self._get_own_account()
         wait_ms = account.get_wait_ms(now_ms, cost)
         if wait_ms:

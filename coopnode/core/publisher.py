@@ -436,9 +436,9 @@ class CatalogPublisher:
             record_count=sum(collection_summary.count for collection_summary in summaries),
             record_bytes=sum(collection_summary.size for collection_summary in summaries),
             since_rev=since_rev,
-            ops_root=summary.root,
-            ops_count=summary.count,
-            ops_bytes=summary.size,
+            delta_root=summary.root,
+            delta_op_count=summary.count,
+            delta_bytes=summary.size,
         )
         signed = signing.sign_object(catalog_head.HEAD_DOMAIN, coop_id, body, self.keys.signing_seed)
         head = catalog_head.decode_head(signed.to_bytes())

@@ -266,7 +266,7 @@ def publish_testimonial(
             "This testimonial is invalid: {detail}.", detail=error.detail, code=error.reason.value
         ) from (error)
     published = own_records.get_own_records(tx, context, TESTIMONIAL)
-    rows: list[tuple[str, bytes, Json | None]] = [(TESTIMONIAL, signed.key, {"said": signed.signed.to_bytes()})]
+    rows: list[tuple[str, bytes, Json | None]] = [(TESTIMONIAL, signed.key, {"signed": signed.signed.to_bytes()})]
     for other in received:
         is_same = (other.room, other.testimonial.buyer, other.testimonial.goal) == (
             matches[0].room,

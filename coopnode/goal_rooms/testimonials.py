@@ -47,7 +47,7 @@ def parse_testimonial_record(
     if value is None:
         return None
     try:
-        signed_testimonial = testimonial.decode_testimonial(records.decode_record(TESTIMONIAL, key, value)["said"])
+        signed_testimonial = testimonial.decode_testimonial(records.decode_record(TESTIMONIAL, key, value)["signed"])
         check_testimonial(context, signed_testimonial, member_id)
     except ProtocolError:
         return None

@@ -34,7 +34,7 @@ from coopnode.governance.rpc_schemas import (
     SetBrand,
 )
 from coopnode.protocol.catalog import office_records as catalog_office_records
-from coopnode.protocol.catalog.office_records import BRAND, LABEL, STEWARD
+from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, STEWARD
 from coopnode.storage import Transaction
 
 MAX_BRAND_KEY_BYTES = 40
@@ -60,7 +60,7 @@ class CoopBrand:
     @property
     def logo_url(self) -> str:
         """The URL of the logo, or "" if there is none."""
-        url = str(self.fields.get("mark", ""))
+        url = str(self.fields.get("logo_url", ""))
         return url if url.startswith(_URL_SCHEMES) else ""
 
     @property
@@ -81,11 +81,11 @@ def load_brands(tx: Transaction, context: NodeContext) -> dict[str, CoopBrand]:
     """Return the co-op's brands by key."""
     brand_fields: dict[str, Mapping[str, Any]] = {}
     licenses: defaultdict[str, dict[str, Mapping[str, Any]]] = defaultdict(dict)
-    for subject, versions in office_records.load_office_records(tx, context, STEWARD, (BRAND, LABEL)).items():
+    for subject, versions in office_records.load_office_records(tx, context, STEWARD, (BRAND, BRAND_LICENSE)).items():
         key, _, member = subject.partition("/")
-        if versions[0].fields.get("gone"):
+        if versions[0].fields.get("withdrawn"):
             continue
-        if versions[0].collection == LABEL:
+        if versions[0].collection == BRAND_LICENSE:
             licenses[key][member] = versions[0].fields
         elif not member:
             brand_fields[key] = versions[0].fields
@@ -159,7 +159,7 @@ def set_brand(tx: Transaction, context: NodeContext, request: SetBrand) -> tuple
         "name": " ".join(request.name.split()),
         "text": request.description,
         "guide": request.guide,
-        "mark": request.logo_url,
+        "logo_url": request.logo_url,
     }
     fields |= {field: value.strip() for field, value in updates.items() if value is not None}
     fields = {field: value for field, value in fields.items() if value != ""}
@@ -173,7 +173,7 @@ def remove_brand(tx: Transaction, context: NodeContext, request: RemoveBrand) ->
     _require_steward(tx, context)
     coop_brand = _get_brand(tx, context, request.brand)
     return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
-        tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "gone": True}
+        tx, context, BRAND, coop_brand.key, {"name": coop_brand.name, "withdrawn": True}
     )
 
 
@@ -193,7 +193,7 @@ def grant_brand_license(
     if "until_ms" in fields and fields["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The end date is in the past. Choose a later date.")
     return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
-        tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", fields
+        tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", fields
     )
 
 
@@ -206,7 +206,7 @@ def revoke_brand_license(
     if member_id.hex() not in coop_brand.licenses:
         raise NotFoundError("This member has no license for this brand.")
     return PublishResult(publication_status.get_publication_status(tx, context)), _publish_record(
-        tx, context, LABEL, f"{coop_brand.key}/{member_id.hex()}", {"gone": True}
+        tx, context, BRAND_LICENSE, f"{coop_brand.key}/{member_id.hex()}", {"withdrawn": True}
     )
 
 
@@ -238,7 +238,7 @@ def _resolve_member(tx: Transaction, context: NodeContext, text: str) -> bytes:
 def _publish_record(
     tx: Transaction, context: NodeContext, collection: str, subject: str, fields: dict[str, Any]
 ) -> PostCommit:
-    versions = office_records.load_office_records(tx, context, STEWARD, (BRAND, LABEL)).get(subject, ())
+    versions = office_records.load_office_records(tx, context, STEWARD, (BRAND, BRAND_LICENSE)).get(subject, ())
     return office_records.publish_office_records(
         tx, context, [(collection, subject, fields)], versions[0].at_ms if versions else 0
     )

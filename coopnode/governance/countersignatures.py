@@ -18,14 +18,14 @@ from coopnode.protocol.catalog import countersignatures, records
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.countersignatures import COUNTERSIGNED, RECORD_COPIES, RawRecord, WitnessList
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.office_records import BRAND, EDITOR, GUIDE, HANDBOOK, LABEL, STEWARD, OfficeTerm
+from coopnode.protocol.catalog.office_records import BRAND, BRAND_LICENSE, EDITOR, GUIDE, HANDBOOK, STEWARD, OfficeTerm
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import MAX_VALUE_BYTES
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.protocol.treasury.journal import JOURNAL_COLLECTION, TREASURER_OFFICE
 from coopnode.storage import Transaction
 
-COLLECTIONS = {EDITOR: (GUIDE, HANDBOOK), STEWARD: (BRAND, LABEL), TREASURER_OFFICE: (JOURNAL_COLLECTION,)}
+COLLECTIONS = {EDITOR: (GUIDE, HANDBOOK), STEWARD: (BRAND, BRAND_LICENSE), TREASURER_OFFICE: (JOURNAL_COLLECTION,)}
 """The collections written by the holders of each office."""
 GRACE_MS = 10 * 60 * 1000
 """Delay after a term ends, for records still in transit. For the same time again, witnesses list what they hold."""

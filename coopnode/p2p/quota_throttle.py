@@ -160,7 +160,9 @@ class QuotaThrottle:
         wait_ms = bucket.force_consume(now_ms, items)
         state = None if connection.peer is None else self._authors.get(connection.peer)
         if state is not None:
-            wait_ms = max(wait_ms, len(state.delayed_statements) * MINUTE_MS // state.account.quota.statements_a_minute)
+            wait_ms = max(
+                wait_ms, len(state.delayed_statements) * MINUTE_MS // state.account.quota.statements_per_minute
+            )
         if wait_ms:
             await asyncio.sleep(min(wait_ms, MAX_READ_PAUSE_MS) / 1000)
 
@@ -252,7 +254,7 @@ class QuotaThrottle:
             if state.cooldown_until_ms is not None:
                 backlog.append(ThrottleBacklog(author, "heads", 1, max(0, state.cooldown_until_ms - now_ms)))
             if state.delayed_statements:
-                drain_ms = len(state.delayed_statements) * MINUTE_MS // state.account.quota.statements_a_minute
+                drain_ms = len(state.delayed_statements) * MINUTE_MS // state.account.quota.statements_per_minute
                 backlog.append(ThrottleBacklog(author, "statements", len(state.delayed_statements), drain_ms))
         return backlog
 
@@ -350,7 +352,11 @@ class QuotaThrottle:
             post_commit = PostCommit([delayed.item], heads=[delayed.head] if delayed.head else [])
             self._host.relay_items(post_commit, delayed.source, pushed=delayed.pushed)
         # Heads that arrived during validation also extend the cooldown.
-        if wait_ms or state.unvalidated_heads or arrivals * MINUTE_MS > elapsed_ms * state.account.quota.heads_a_minute:
+        if (
+            wait_ms
+            or state.unvalidated_heads
+            or arrivals * MINUTE_MS > elapsed_ms * state.account.quota.heads_per_minute
+        ):
             state.start_cooldown(now_ms, wait_ms)
         else:
             state.cooldown_until_ms = None

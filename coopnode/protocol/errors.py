@@ -44,7 +44,7 @@ class RejectionReason(StrEnum):
     RECORD_VALUE = "record_value"
     # Trie, chunks and proofs
     CHUNK_MISMATCH = "chunk_mismatch"
-    OPS_MISMATCH = "ops_mismatch"
+    DELTA_MISMATCH = "delta_mismatch"
     ROOT_MISMATCH = "root_mismatch"
     PROOF_MISMATCH = "proof_mismatch"
     # Heads

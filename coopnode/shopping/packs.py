@@ -121,7 +121,7 @@ def get_required_amount(line: ShoppingListLine) -> RequiredAmount:
 
 def build_pack_option(listing: Mapping[str, Any], required: RequiredAmount) -> PackOption | None:
     """Return a listing's pack in the required unit, or None if it is sold by another measure."""
-    min_quantity, tiers = listing.get("minimum", 1), _get_price_tiers(listing)
+    min_quantity, tiers = listing.get("min_quantity", 1), _get_price_tiers(listing)
     if required.measure is None:
         return _build_counted_pack(listing, required, tiers, min_quantity)
     contents = unit_prices.get_listing_amount(listing)
@@ -160,7 +160,7 @@ def _get_price_tiers(listing: Mapping[str, Any]) -> tuple[PackPriceTier, ...]:
         return ()
     return (
         PackPriceTier(1, listing["price"]["minor"]),
-        *(PackPriceTier(*tier) for tier in listing.get("price_steps", ())),
+        *(PackPriceTier(*tier) for tier in listing.get("price_tiers", ())),
     )
 
 

@@ -47,7 +47,7 @@ def add_rfq(
     now_ms, title = context.env.now_ms(), line.words or line.code
     fields: Json = {"title": title, "updated_at_ms": now_ms, "until_ms": now_ms + days * DAY_MS}
     fields |= {"kind": kind} if kind else {}
-    fields |= {"where": " ".join(where.split())} if where.strip() else {}
+    fields |= {"location": " ".join(where.split())} if where.strip() else {}
     for name, lines in (("text", text), ("purpose", purpose)):
         if lines.strip():
             fields[name] = lines.strip().replace("\r\n", "\n")

@@ -1,4 +1,4 @@
-"""Queries for members' requests for quotation (RFQs) and help, stored as `wanted` records.
+"""Queries for members' requests for quotation (RFQs) and help, stored as `rfq` records.
 
 Lists omit expired requests. See protocol/spec/catalog.md.
 """
@@ -103,6 +103,6 @@ def build_rfq(fields: Mapping[str, Any], member: str, name: str, key: str, now_m
         fields.get("until_ms"),
         fields.get("kind", ""),
         fields.get("purpose", ""),
-        fields.get("where", ""),
+        fields.get("location", ""),
         (fields["budget_minor"], fields["currency"]) if "budget_minor" in fields else None,
     )

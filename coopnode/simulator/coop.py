@@ -163,9 +163,9 @@ class SimulatedCoop:
             record_count=1_000,
             record_bytes=300_000,
             since_rev=rev - 1,
-            ops_root=hashlib.sha256(content + b"operations").digest(),
-            ops_count=3,
-            ops_bytes=900,
+            delta_root=hashlib.sha256(content + b"operations").digest(),
+            delta_op_count=3,
+            delta_bytes=900,
         )
         return signing.sign_object(
             catalog_head.HEAD_DOMAIN, self.coop_id, body, member.seed if seed is None else seed

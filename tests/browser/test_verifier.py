@@ -115,7 +115,7 @@ async def test_buyer_verifies_testimonial(page: Page, coop: LocalCoop, shop: Run
         (
             TESTIMONIAL,
             testimonial.key,
-            records.encode_record(TESTIMONIAL, testimonial.key, {"said": testimonial.signed.to_bytes()}),
+            records.encode_record(TESTIMONIAL, testimonial.key, {"signed": testimonial.signed.to_bytes()}),
         )
     )
     await page.goto(f"{shop.url}/members/{seller_id(coop)}")

@@ -364,9 +364,9 @@ class SingleChunkCatalog:
             record_count=self.summary.count,
             record_bytes=self.summary.size,
             since_rev=since_rev,
-            ops_root=summary.root if summary else ZERO_HASH,
-            ops_count=summary.count if summary else 0,
-            ops_bytes=summary.size if summary else 0,
+            delta_root=summary.root if summary else ZERO_HASH,
+            delta_op_count=summary.count if summary else 0,
+            delta_bytes=summary.size if summary else 0,
         )
         coop_id = self.context.require_membership().coop_id
         return head.decode_head(

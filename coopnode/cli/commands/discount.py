@@ -31,8 +31,8 @@ def discount() -> None:
 @click.option("--category", default="", help="Limit to this category, such as 'Food > Bread'.")
 @click.option("--tag", default="", help="Limit to products with this tag.")
 @click.option("--sku", "skus", multiple=True, help="Limit to this product. Repeatable.")
-@click.option("--min-quantity", "from_packs", default="", help="Minimum quantity.")
-@click.option("--on-tiers", "on_steps", is_flag=True, help="Also apply the percentage to price tiers.")
+@click.option("--min-quantity", "min_quantity", default="", help="Minimum quantity.")
+@click.option("--on-tiers", "applies_to_tiers", is_flag=True, help="Also apply the percentage to price tiers.")
 @click.option("--until", default="", help="Last valid day, such as 2026-12-31.")
 @json_option
 @with_examples(
@@ -48,7 +48,7 @@ def set_discount(
     if sum(chosen.values()) > 1:
         raise InvalidInputError("Use only one of --member, --criterion and --mutual.")
     audience = next((kind for kind, is_chosen in chosen.items() if is_chosen), "members")
-    response = state.call("discount.set", name=name, who=audience, criterion=criterion, **fields)
+    response = state.call("discount.set", name=name, audience=audience, criterion=criterion, **fields)
     output.legacy_print_published(response, f"Saved discount '{name}'. It is visible to members only.", as_json=as_json)
 
 
@@ -89,18 +89,18 @@ def remove_discount(state: CliContext, name: str, *, as_json: bool) -> None:
 
 def _format_row(entry: dict[str, Any]) -> tuple[str, ...]:
     member_names = ", ".join(member["member_name"] for member in entry["members"])
-    audience = AUDIENCE_LABELS.get(entry["who"]) or entry["criterion"] or member_names
+    audience = AUDIENCE_LABELS.get(entry["audience"]) or entry["criterion"] or member_names
     return entry["name"], _format_amount(entry), audience, _format_scope(entry)
 
 
 def _format_amount(entry: dict[str, Any]) -> str:
-    return f"now {entry['price']['text']}" if entry["price"] else f"{entry['off_bp'] / 100:g} %"
+    return f"now {entry['price']['text']}" if entry["price"] else f"{entry['discount_bp'] / 100:g} %"
 
 
 def _format_scope(entry: dict[str, Any]) -> str:
     parts = [" > ".join(entry["category"] or ()), entry["tag"] or "", ", ".join(entry["skus"] or ())]
-    if entry["from_packs"]:
-        parts.append(f"minimum quantity {entry['from_packs']}")
+    if entry["min_quantity"]:
+        parts.append(f"minimum quantity {entry['min_quantity']}")
     if entry["until_ms"]:
         day = datetime.fromtimestamp(entry["until_ms"] / 1_000, UTC).strftime("%Y-%m-%d")
         parts.append(f"until {day}{' (expired)' if entry['is_over'] else ''}")

@@ -64,7 +64,7 @@ def set_pickup_route(
     if within_km is not None:
         fields["within_m"] = round(within_km * THOUSAND)
     if max_kg is not None:
-        fields["max_g"] = round(max_kg * THOUSAND)
+        fields["max_weight_g"] = round(max_kg * THOUSAND)
     if tax is not None:
         fields["tax_bp"] = round(tax * 100)
     response = state.call("pickup_route.set", name=name, data=fields)
@@ -105,5 +105,5 @@ def remove_pickup_route(state: CliContext, name: str, *, as_json: bool) -> None:
 
 def _format_row(route: dict[str, Any]) -> tuple[str, ...]:
     radius = "" if route["within_m"] is None else f"within {route['within_m'] / THOUSAND:g} km"
-    load = "" if route["max_g"] is None else f"{route['max_g'] / THOUSAND:g} kg"
+    load = "" if route["max_weight_g"] is None else f"{route['max_weight_g'] / THOUSAND:g} kg"
     return route["name"], route["fee"], route["per_stop"], route["per_km"], radius, load

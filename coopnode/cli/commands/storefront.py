@@ -149,7 +149,7 @@ def set_section(
 ) -> None:
     """Create or update the section NAME in STOREFRONT."""
     relation = (
-        {"of": list(instead_of), "goes": "instead"} if instead_of else {"of": list(goes_with)} if goes_with else {}
+        {"of": list(instead_of), "goes": "alternative"} if instead_of else {"of": list(goes_with)} if goes_with else {}
     )
     _print_result(
         state.call("section.set", front=front, name=name, **options, **relation),

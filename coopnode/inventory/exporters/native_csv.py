@@ -76,7 +76,7 @@ def _format_price(listing: dict[str, Any]) -> str:
 
 
 def _format_price_tiers(listing: dict[str, Any]) -> str:
-    tiers = listing.get("price_steps", ())
+    tiers = listing.get("price_tiers", ())
     return ", ".join(
         f"{quantity}: {format_minor(minor, listing['currency']).partition(' ')[0]}" for quantity, minor in tiers
     )
@@ -98,7 +98,7 @@ _COLUMN_FORMATTERS: dict[str, Callable[[dict[str, Any]], str]] = {
     "title": _format_title,
     "price": _format_price,
     "currency": _text_formatter("currency"),
-    "price_steps": _format_price_tiers,
+    "price_tiers": _format_price_tiers,
     "unit": lambda listing: format_unit_code(listing["unit"]) if "unit" in listing else "",
     "pack": lambda listing: _format_unambiguous(listing["pack_milli"]) if "pack_milli" in listing else "",
     "brand": _text_formatter("brand"),
@@ -112,7 +112,7 @@ _COLUMN_FORMATTERS: dict[str, Callable[[dict[str, Any]], str]] = {
     "tax_percent": lambda listing: format_milli(listing["tax_bp"] * 10) if "tax_bp" in listing else "",
     "tax_included": lambda listing: _format_bool(listing.get("tax_included")),
     "weight_g": _text_formatter("weight_g"),
-    "minimum": _text_formatter("minimum"),
+    "min_quantity": _text_formatter("min_quantity"),
     "language": _text_formatter("language"),
     "url": _text_formatter("url"),
     "image_urls": _list_formatter("image_urls", ", ", ",|"),

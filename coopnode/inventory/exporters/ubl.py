@@ -61,7 +61,9 @@ def _line_elements(number: int, product: ImportedListing, seller: ExportSeller) 
         + basic_element("OrderableIndicator", str(is_in_stock(product)).lower())
         + basic_element("OrderableUnit", PIECE_UNIT if pack else unit)
         + basic_element("ContentUnitQuantity", pack, unitCode=unit)
-        + basic_element("MinimumOrderQuantity", str(listing.get("minimum", "")), unitCode=PIECE_UNIT if pack else unit)
+        + basic_element(
+            "MinimumOrderQuantity", str(listing.get("min_quantity", "")), unitCode=PIECE_UNIT if pack else unit
+        )
         + _price_elements(listing)
         + aggregate_element("Item", _item_elements(product, seller.listing_url(product.sku)))
     )
@@ -71,7 +73,7 @@ def _price_elements(listing: dict[str, Any]) -> str:
     """Return the elements for the base price and each price tier."""
     if "price_minor" not in listing:
         return ""
-    currency, tiers = listing["currency"], [(0, listing["price_minor"]), *listing.get("price_steps", ())]
+    currency, tiers = listing["currency"], [(0, listing["price_minor"]), *listing.get("price_tiers", ())]
     return "".join(
         aggregate_element(
             "RequiredItemLocationQuantity",

@@ -30,7 +30,7 @@ def build_pricing(
     content_quantity: Decimal = Decimal(1),
     min_quantity: Decimal = Decimal(1),
 ) -> dict[str, Any]:
-    """Return a listing's `price_minor`, `currency`, `price_steps`, `pack_milli` and `minimum`, where known.
+    """Return a listing's `price_minor`, `currency`, `price_tiers`, `pack_milli` and `min_quantity`, where known.
 
     `prices` are (minimum order units, amount in major units per `basis_quantity` order units). One order unit holds
     `content_quantity` of the listing's unit. Raises ParseError.
@@ -65,12 +65,12 @@ def build_pricing(
             if bound > pack_size
         }
         if price_tiers:
-            pricing["price_steps"] = [[quantity, price_minor] for quantity, price_minor in price_tiers.items()][
+            pricing["price_tiers"] = [[quantity, price_minor] for quantity, price_minor in price_tiers.items()][
                 :_MAX_TIERS
             ]
         min_quantity = max(min_quantity, lowest)
     if min_quantity > pack_size:
-        pricing["minimum"] = ceil(min_quantity / pack_size)
+        pricing["min_quantity"] = ceil(min_quantity / pack_size)
     return pricing
 
 

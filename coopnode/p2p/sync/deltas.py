@@ -58,7 +58,7 @@ def apply_deltas(tx: Transaction, head: SignedHead, current: SignedHead, segment
         if (since_rev, rev) == (head.since_rev, head.version.rev) and chunks.summarize_delta(
             bodies
         ) != _get_signed_summary(head):
-            raise ProtocolError(RejectionReason.OPS_MISMATCH, "the deltas differ from those the author signed")
+            raise ProtocolError(RejectionReason.DELTA_MISMATCH, "the deltas differ from those the author signed")
         stream_state, segment_changes = tx.catalogs.apply_deltas(stream_state, ops)
         for name, change in segment_changes.items():
             changed.setdefault(name, CollectionChanges()).merge(change)
@@ -89,7 +89,7 @@ def inflate_segment(compressed: list[list[object]], exclude: Container[str] = ()
 
 
 def _get_signed_summary(head: SignedHead) -> DeltaSummary:
-    return DeltaSummary(head.ops_root, head.ops_count, head.ops_bytes)
+    return DeltaSummary(head.delta_root, head.delta_op_count, head.delta_bytes)
 
 
 def matches_signed_deltas(head: SignedHead, current: SignedHead, segments: DeltaSegments) -> bool:

@@ -22,7 +22,7 @@ from coopnode.protocol.limits import MAX_COLLECTION_BYTES, MAX_KEY_BYTES, MAX_VA
 
 COUNTERSIGNED = "countersigned"
 """Collection of witnesses' lists of the records that an office holder had at the end of their term."""
-RECORD_COPIES = "kept"
+RECORD_COPIES = "record-copy"
 """Collection of witnesses' copies of those records, which the author cannot delete."""
 MAX_WITNESSES = 7
 """Only this many lists count, taken in witness order."""
@@ -38,7 +38,7 @@ MAX_LIST_PARTS = 200
 _HEX = frozenset("0123456789abcdef")
 _LIST_FIELDS: dict[str, validation.FieldValidator] = {
     "at_ms": validation.integer(0, 2**53),
-    "marks": validation.blob(0, DIGEST_BYTES * _MAX_DIGESTS),
+    "digests": validation.blob(0, DIGEST_BYTES * _MAX_DIGESTS),
 }
 _COPY_FIELDS: dict[str, validation.FieldValidator] = {
     "collection": validation.text(1, MAX_COLLECTION_BYTES),
@@ -74,7 +74,7 @@ def build_witness_list(
     """Return the (key, value) records that list the digests. An empty list still yields one record."""
     parts = [digests[offset : offset + _MAX_DIGESTS] for offset in range(0, max(1, len(digests)), _MAX_DIGESTS)]
     return [
-        (make_witness_list_key(office, author_id, number), {"at_ms": at_ms, "marks": b"".join(part)})
+        (make_witness_list_key(office, author_id, number), {"at_ms": at_ms, "digests": b"".join(part)})
         for number, part in enumerate(parts[:MAX_LIST_PARTS])
     ]
 
@@ -93,7 +93,7 @@ def decode_witness_list(key: bytes, value: bytes) -> WitnessList:
             RejectionReason.RECORD_KEY, "the key must consist of an office, a member ID and a part number"
         )
     fields = _decode_fields(COUNTERSIGNED, key, value, _LIST_FIELDS)
-    joined = fields["marks"]
+    joined = fields["digests"]
     digests = frozenset(joined[offset : offset + DIGEST_BYTES] for offset in range(0, len(joined), DIGEST_BYTES))
     return WitnessList(office, bytes.fromhex(member), fields["at_ms"], digests)
 

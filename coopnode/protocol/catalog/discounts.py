@@ -67,24 +67,24 @@ def calculate_price(
 ) -> DiscountedPrice:
     """Return a member's unit price for the given quantity. The listing must have a price.
 
-    Percentages apply to the list price, or to the price tier if the rule sets `on_steps`.
+    Percentages apply to the list price, or to the price tier if the rule sets `applies_to_tiers`.
     """
     list_price_minor = tier_price_minor = listing["price_minor"]
-    for min_quantity, price_minor in listing.get("price_steps", ()):
+    for min_quantity, price_minor in listing.get("price_tiers", ()):
         if quantity >= min_quantity:
             tier_price_minor = price_minor
     best = DiscountedPrice(tier_price_minor)
     for rule in sorted(rules, key=lambda candidate: str(candidate["name"])):
         if not matches_buyer(rule, buyer) or not matches_listing(rule, sku, listing):
             continue
-        if quantity < rule.get("from_packs", 1) or is_expired(rule, now_ms):
+        if quantity < rule.get("min_quantity", 1) or is_expired(rule, now_ms):
             continue
-        if "each_minor" in rule:
+        if "unit_price_minor" in rule:
             if rule["currency"] != listing["currency"]:
                 continue
-            unit_price_minor = rule["each_minor"]
+            unit_price_minor = rule["unit_price_minor"]
         else:
-            base_minor = tier_price_minor if rule.get("on_steps") else list_price_minor
+            base_minor = tier_price_minor if rule.get("applies_to_tiers") else list_price_minor
             unit_price_minor = base_minor - base_minor * get_discount_bp(rule, buyer) // BASIS_POINTS
         if unit_price_minor < best.unit_price_minor:
             best = DiscountedPrice(unit_price_minor, rule["name"])
@@ -93,8 +93,8 @@ def calculate_price(
 
 def get_discount_bp(rule: DiscountRule, buyer: DiscountBuyer) -> int:
     """Return the buyer's discount in basis points. Mutual rules are capped at what the buyer grants."""
-    discount_bp = int(rule.get("off_bp", 0))
-    return min(discount_bp, buyer.reciprocal_bp) if rule["who"] == MUTUAL else discount_bp
+    discount_bp = int(rule.get("discount_bp", 0))
+    return min(discount_bp, buyer.reciprocal_bp) if rule["audience"] == MUTUAL else discount_bp
 
 
 def is_expired(rule: DiscountRule, now_ms: int) -> bool:
@@ -106,14 +106,14 @@ def _is_storewide(rule: DiscountRule, now_ms: int) -> bool:
     """Return whether the rule currently applies to all listings and quantities."""
     return (
         not is_expired(rule, now_ms)
-        and rule.get("from_packs", 1) == 1
+        and rule.get("min_quantity", 1) == 1
         and not any(name in rule for name in _LISTING_FILTERS)
     )
 
 
 def matches_buyer(rule: DiscountRule, buyer: DiscountBuyer) -> bool:
     """Return whether the buyer is in the rule's audience."""
-    match rule["who"]:
+    match rule["audience"]:
         case "members":
             return True
         case "criterion":
@@ -122,7 +122,7 @@ def matches_buyer(rule: DiscountRule, buyer: DiscountBuyer) -> bool:
             return buyer.member_id in rule.get("members", ())
         case _:
             # A fixed price has no percentage that could be reciprocated.
-            return rule["who"] == MUTUAL and "off_bp" in rule and buyer.reciprocal_bp > 0
+            return rule["audience"] == MUTUAL and "discount_bp" in rule and buyer.reciprocal_bp > 0
 
 
 def matches_listing(rule: DiscountRule, sku: str, listing: Mapping[str, Any]) -> bool:

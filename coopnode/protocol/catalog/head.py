@@ -39,9 +39,9 @@ _ROW: tuple[tuple[str, validation.FieldValidator], ...] = (
     ("records", _U64),
     ("bytes", _U64),
     ("since_rev", _U64),
-    ("ops_root", _HASH),
-    ("ops_count", validation.integer(0, MAX_DELTA_OPS)),
-    ("ops_bytes", validation.integer(0, MAX_DELTA_BYTES)),
+    ("delta_root", _HASH),
+    ("delta_op_count", validation.integer(0, MAX_DELTA_OPS)),
+    ("delta_bytes", validation.integer(0, MAX_DELTA_BYTES)),
     ("flags", validation.integer(0, 0)),
 )
 
@@ -73,9 +73,9 @@ class SignedHead:
     record_count: int
     record_bytes: int
     since_rev: int
-    ops_root: bytes
-    ops_count: int
-    ops_bytes: int
+    delta_root: bytes
+    delta_op_count: int
+    delta_bytes: int
 
     @property
     def head_id(self) -> bytes:
@@ -98,9 +98,9 @@ def encode_head_body(
     record_count: int,
     record_bytes: int,
     since_rev: int = 0,
-    ops_root: bytes = ZERO_HASH,
-    ops_count: int = 0,
-    ops_bytes: int = 0,
+    delta_root: bytes = ZERO_HASH,
+    delta_op_count: int = 0,
+    delta_bytes: int = 0,
 ) -> bytes:
     """Encode the body of a head. Without a delta `since_rev` is 0 and replicas use trie sync."""
     return encode(
@@ -116,9 +116,9 @@ def encode_head_body(
             record_count,
             record_bytes,
             since_rev,
-            ops_root,
-            ops_count,
-            ops_bytes,
+            delta_root,
+            delta_op_count,
+            delta_bytes,
             0,
         ]
     )

@@ -21,11 +21,11 @@ GUIDE, HANDBOOK = "guide", "handbook"
 """Collections of pages: public, and members only."""
 EDITOR = "editor"
 """The office that publishes pages."""
-BRAND, LABEL = "brand", "label"
+BRAND, BRAND_LICENSE = "brand", "brand-license"
 """Collections of the co-op's brands and of the licenses to use them."""
 STEWARD = "steward"
 """The office that publishes brands and their licenses."""
-PUBLIC_OFFICE_COLLECTIONS = frozenset({GUIDE, BRAND, LABEL})
+PUBLIC_OFFICE_COLLECTIONS = frozenset({GUIDE, BRAND, BRAND_LICENSE})
 """Collections that every node shows publicly."""
 OfficeTerm = tuple[int, int]
 """Start and end of a term of office, in milliseconds."""
@@ -41,17 +41,17 @@ _SCHEMAS = {
     BRAND: (
         {"name": _LABEL_TEXT},
         {
-            "gone": validation.boolean,
+            "withdrawn": validation.boolean,
             "guide": validation.text(1, MAX_SKU_BYTES),
-            "mark": validation.text(1, 500),
+            "logo_url": validation.text(1, 500),
             "text": validation.text(0, MAX_TEXT_BYTES, multiline=True),
         },
     ),
-    LABEL: (
+    BRAND_LICENSE: (
         {},
         {
             "category": validation.array(_LABEL_TEXT, 1, 8),
-            "gone": validation.boolean,
+            "withdrawn": validation.boolean,
             "skus": validation.array(validation.text(1, MAX_SKU_BYTES), 1, 128),
             "tag": _LABEL_TEXT,
             "until_ms": validation.integer(0, 2**53),
@@ -123,6 +123,6 @@ def group_valid_records(
 
 def can_use_brand(license_record: Mapping[str, Any] | None, sku: str, listing: Mapping[str, Any], now_ms: int) -> bool:
     """Return whether a listing may use a co-op brand under the seller's latest license, if any."""
-    if license_record is None or license_record.get("gone") or now_ms > license_record.get("until_ms", now_ms):
+    if license_record is None or license_record.get("withdrawn") or now_ms > license_record.get("until_ms", now_ms):
         return False
     return discounts.matches_listing(license_record, sku, listing)

@@ -39,11 +39,11 @@ def get_quota_tier(*, is_member: bool) -> QuotaTier:
 class AuthorQuota:
     """Limits for one author. Each field is the policy parameter `quota_<tier>_<field>`."""
 
-    heads_a_minute: int
-    statements_a_minute: int
-    ops_a_minute: int
+    heads_per_minute: int
+    statements_per_minute: int
+    changes_per_minute: int
     """Records changed by heads that have a delta."""
-    bytes_a_minute: int
+    bytes_per_minute: int
     """Bytes of deltas and statements, plus the full state size for heads without a delta."""
     records: int
     """Maximum records per stream. Larger streams are not fetched."""
@@ -59,10 +59,10 @@ DEFAULT_QUOTAS: dict[QuotaTier, AuthorQuota] = {
     QuotaTier.APPLICANT: AuthorQuota(6, 60, MAX_DELTA_OPS, 1 * MIB, 1_000, 1 * MIB),
 }
 QUOTA_BOUNDS: dict[str, tuple[int, int]] = {
-    "heads_a_minute": (6, 60_000),
-    "statements_a_minute": (6, 60_000),
-    "ops_a_minute": (MAX_DELTA_OPS, 10**8),
-    "bytes_a_minute": (MAX_DELTA_BYTES, 10**12),
+    "heads_per_minute": (6, 60_000),
+    "statements_per_minute": (6, 60_000),
+    "changes_per_minute": (MAX_DELTA_OPS, 10**8),
+    "bytes_per_minute": (MAX_DELTA_BYTES, 10**12),
     "records": (1_000, 10**9),
     "bytes": (MAX_DELTA_BYTES, 10**13),
 }
@@ -70,7 +70,7 @@ QUOTA_BOUNDS: dict[str, tuple[int, int]] = {
 
 
 def get_quota_parameter_name(tier: QuotaTier, field: str) -> str:
-    """Return the name of a policy parameter, such as `quota_active_heads_a_minute`."""
+    """Return the name of a policy parameter, such as `quota_active_heads_per_minute`."""
     return f"quota_{tier}_{field}"
 
 
@@ -137,7 +137,7 @@ class QuotaCost(NamedTuple):
 
     heads: int = 0
     statements: int = 0
-    ops: int = 0
+    changes: int = 0
     bytes: int = 0
 
 
@@ -146,8 +146,8 @@ def get_head_cost(head: SignedHead) -> QuotaCost:
 
     A head without a delta is charged for its full state, because the cost of trie sync is unknown.
     """
-    if head.ops_count:
-        return QuotaCost(heads=1, ops=head.ops_count, bytes=head.ops_bytes)
+    if head.delta_op_count:
+        return QuotaCost(heads=1, changes=head.delta_op_count, bytes=head.delta_bytes)
     return QuotaCost(heads=1, bytes=head.record_bytes)
 
 
@@ -204,7 +204,7 @@ def make_connection_bucket(member_count: int, quota: AuthorQuota, now_ms: int) -
     The rate allows all members' quotas combined at one item per message. It is clamped between what catch-up needs and
     what a node can validate.
     """
-    rate_per_minute = 2 * member_count * (quota.heads_a_minute + quota.statements_a_minute)
+    rate_per_minute = 2 * member_count * (quota.heads_per_minute + quota.statements_per_minute)
     rate_per_minute = min(max(rate_per_minute, MIN_CONNECTION_RATE_PER_MINUTE), MAX_CONNECTION_RATE_PER_MINUTE)
     return TokenBucket(rate_per_minute, rate_per_minute * CONNECTION_BURST_MS // MINUTE_MS, now_ms)
 
@@ -212,9 +212,9 @@ def make_connection_bucket(member_count: int, quota: AuthorQuota, now_ms: int) -
 def _get_bucket_settings(quota: AuthorQuota) -> list[tuple[int, int]]:
     """Return the (rate, burst) of each bucket, in the field order of `QuotaCost`."""
     return [
-        (quota.heads_a_minute, max(1, quota.heads_a_minute * HEADS_BURST_MS // MINUTE_MS)),
-        (quota.statements_a_minute, quota.statements_a_minute),
-        (quota.ops_a_minute, quota.ops_a_minute),
+        (quota.heads_per_minute, max(1, quota.heads_per_minute * HEADS_BURST_MS // MINUTE_MS)),
+        (quota.statements_per_minute, quota.statements_per_minute),
+        (quota.changes_per_minute, quota.changes_per_minute),
         # Allow a full catalog to be republished at once.
-        (quota.bytes_a_minute, max(quota.bytes, quota.bytes_a_minute)),
+        (quota.bytes_per_minute, max(quota.bytes, quota.bytes_per_minute)),
     ]

@@ -39,9 +39,10 @@ from coopnode.protocol.limits import (
 )
 
 LISTING, STOCK, PROFILE, STOREFRONT, POLICY = "listing", "stock", "profile", "storefront", "policy"
-RFQ, SECTION, TESTIMONIAL = "wanted", "section", "reference"
+RFQ, SECTION, TESTIMONIAL = "rfq", "section", "testimonial"
+GROUP_BUY = "group-buy"
 MEMBERS_ONLY_COLLECTIONS = frozenset(
-    {"account", "journal", "cost", "countersigned", "discount", "handbook", "kept", "pool"}
+    {"account", "journal", "cost", "countersigned", "discount", "handbook", "record-copy", GROUP_BUY}
 )
 """Collections that only members may see, stored in a separate stream."""
 PROFILE_KEY = b"self"
@@ -114,7 +115,7 @@ def check_record_key(collection: str, key: Any) -> None:
     """Raise ProtocolError (record_key) if the key is invalid for the collection."""
     if type(key) is not bytes or not 1 <= len(key) <= MAX_KEY_BYTES:
         raise ProtocolError(RejectionReason.RECORD_KEY, f"a key must be 1 to {MAX_KEY_BYTES} bytes long")
-    if collection in (LISTING, "pool"):
+    if collection in (LISTING, GROUP_BUY):
         check_sku(_decode_key(key))
     elif collection == STOCK:
         split_stock_key(key)
@@ -234,7 +235,7 @@ def _validate_price_tiers(value: Any, name: str) -> None:
 
 _PRICE_TIERS = validation.array(
     validation.tuple_of(
-        ("packs", validation.integer(2, 10**9)), ("price_minor", validation.integer(0, MAX_PRICE_MINOR))
+        ("quantity", validation.integer(2, 10**9)), ("price_minor", validation.integer(0, MAX_PRICE_MINOR))
     ),
     1,
     16,
@@ -260,13 +261,13 @@ _LISTING_OPTIONAL: dict[str, validation.FieldValidator] = {
     "currency": validate_currency,
     "gtin": validate_gtin,
     "language": validation.text(2, 35),
-    "minimum": validation.integer(1, 10**9),
+    "min_quantity": validation.integer(1, 10**9),
     "mpn": _LABEL,
     "pack_milli": validation.integer(1, MAX_QUANTITY_MILLI),
     "image_urls": validation.array(validate_url, 1, 16),
     "images": validation.array(validation.binary(32), 1, 16),
     "price_minor": validation.integer(0, MAX_PRICE_MINOR),
-    "price_steps": _validate_price_tiers,
+    "price_tiers": _validate_price_tiers,
     "tags": validation.array(_LABEL, 1, 32),
     "tax_bp": validation.integer(0, 10_000),
     "tax_included": validation.boolean,
@@ -303,21 +304,21 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
     SECTION: (
         {"name": _NAME},
         {
-            "goes": validation.one_of("with", "instead"),
-            "goods": validation.array(
+            "relation": validation.one_of("accessory", "alternative"),
+            "items": validation.array(
                 validation.tuple_of(
                     ("member", _MEMBER),
                     ("sku", _SKU),
-                    ("packs", validation.integer(1, 10**9)),
+                    ("quantity", validation.integer(1, 10**9)),
                     ("text", validation.text(0, 500, multiline=True)),
                 ),
                 1,
                 64,
             ),
-            "of": validation.tuple_of(("member", _MEMBER), ("sku", _SKU)),
+            "related_listing": validation.tuple_of(("member", _MEMBER), ("sku", _SKU)),
             "position": validation.integer(0, 10**6),
             "text": _TEXT,
-            "together": validation.boolean,
+            "is_bundle": validation.boolean,
         },
     ),
     POLICY: (
@@ -327,12 +328,14 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "commission_bp": validation.integer(0, 10_000),
             "countries": validation.array(validation.text(2, 2), 1, 250),
             "currency": validate_currency,
-            "days": validation.tuple_of(("least", validation.integer(0, 365)), ("most", validation.integer(0, 365))),
+            "days": validation.tuple_of(
+                ("min_days", validation.integer(0, 365)), ("max_days", validation.integer(0, 365))
+            ),
             "fee_minor": validation.integer(0, MAX_PRICE_MINOR),
             "free_from_minor": validation.integer(0, MAX_PRICE_MINOR),
             "members": validation.array(_MEMBER, 1, 256),
             "minimum_minor": validation.integer(0, MAX_PRICE_MINOR),
-            "max_g": validation.integer(1, 10**9),
+            "max_weight_g": validation.integer(1, 10**9),
             "name": _NAME,
             "per_km_minor": validation.integer(0, MAX_PRICE_MINOR),
             "per_stop_minor": validation.integer(0, MAX_PRICE_MINOR),
@@ -345,44 +348,44 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
     ),
     "cost": ({"currency": validate_currency, "monthly_minor": validation.integer(1, MAX_PRICE_MINOR)}, {"text": _TEXT}),
     "discount": (
-        {"name": _NAME, "who": validation.one_of("members", "criterion", "named", "mutual")},
+        {"name": _NAME, "audience": validation.one_of("members", "criterion", "named", "mutual")},
         {
             "category": validation.array(_LABEL, 1, 8),
             "criterion": validation.text(1, MAX_CRITERION_BYTES),
             "currency": validate_currency,
-            "each_minor": validation.integer(0, MAX_PRICE_MINOR),
-            "from_packs": validation.integer(1, 10**9),
+            "unit_price_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "min_quantity": validation.integer(1, 10**9),
             "members": validation.array(_MEMBER, 1, 256),
-            "off_bp": validation.integer(1, 10_000),
-            "on_steps": validation.boolean,
+            "discount_bp": validation.integer(1, 10_000),
+            "applies_to_tiers": validation.boolean,
             "skus": validation.array(_SKU, 1, 128),
             "tag": _LABEL,
             "until_ms": _MS,
         },
     ),
-    "pool": (
+    GROUP_BUY: (
         {
             "closes_ms": _MS,
             "currency": validate_currency,
-            "min_packs": _COUNT,
-            "max_minor": validation.integer(0, MAX_PRICE_MINOR),
-            "owner": _MEMBER,
+            "min_quantity": _COUNT,
+            "max_piece_price_minor": validation.integer(0, MAX_PRICE_MINOR),
+            "seller": _MEMBER,
             "sku": _SKU,
-            "state": validation.one_of("open", "buying", "bought", "off"),
-            "taken": validation.integer(0, 10**9),
+            "status": validation.one_of("open", "buying", "bought", "canceled"),
+            "claimed_pieces": validation.integer(0, 10**9),
             "title": _LISTING_REQUIRED["title"],
         },
         {
-            "may_leave": validation.boolean,
+            "allows_withdrawal": validation.boolean,
             "text": _TEXT,
-            "where": validation.text(1, 500, multiline=True),
-            "why": _LABEL,
+            "pickup_location": validation.text(1, 500, multiline=True),
+            "cancel_reason": _LABEL,
         }
         | {"shares": validation.array(validation.binary(8), 1, MAX_GROUP_BUY_SHARES)}
-        | dict.fromkeys(("most", "own", "pieces", "spare"), _COUNT),
+        | dict.fromkeys(("max_pieces", "organizer_pieces", "pieces_per_unit", "max_extra_pieces"), _COUNT),
     ),
     # Signed by the buyer. The signature is verified by the testimonial module.
-    TESTIMONIAL: ({"said": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
+    TESTIMONIAL: ({"signed": validation.blob(65, MAX_TESTIMONIAL_BYTES + 64)}, {}),
     RFQ: (
         {"title": _LISTING_REQUIRED["title"], "updated_at_ms": _MS},
         {
@@ -394,7 +397,7 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
             "text": _TEXT,
             "unit": validate_unit_code,
             "until_ms": _MS,
-            "where": validation.text(1, 200),
+            "location": validation.text(1, 200),
         },
     ),
 }
@@ -404,8 +407,8 @@ _SCHEMAS: dict[str, tuple[dict[str, validation.FieldValidator], dict[str, valida
 def _check_price_currency(value: Collection[str]) -> None:
     if ("price_minor" in value) != ("currency" in value):
         raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_minor' and 'currency' must be set together")
-    if "price_steps" in value and "price_minor" not in value:
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_steps' requires 'price_minor'")
+    if "price_tiers" in value and "price_minor" not in value:
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'price_tiers' requires 'price_minor'")
 
 
 def _check_money_currency(value: Collection[str]) -> None:
@@ -414,9 +417,12 @@ def _check_money_currency(value: Collection[str]) -> None:
 
 
 def _check_discount_type(value: Collection[str]) -> None:
-    if ("off_bp" in value) == ("each_minor" in value) or ("each_minor" in value) != ("currency" in value):
+    if ("discount_bp" in value) == ("unit_price_minor" in value) or ("unit_price_minor" in value) != (
+        "currency" in value
+    ):
         raise ProtocolError(
-            RejectionReason.RECORD_VALUE, "a discount must have either 'off_bp', or 'each_minor' with 'currency'"
+            RejectionReason.RECORD_VALUE,
+            "a discount must have either 'discount_bp', or 'unit_price_minor' with 'currency'",
         )
 
 
@@ -426,8 +432,8 @@ def _check_budget_currency(value: Collection[str]) -> None:
 
 
 def _check_related_listing(value: Collection[str]) -> None:
-    if ("goes" in value) != ("of" in value):
-        raise ProtocolError(RejectionReason.RECORD_VALUE, "'goes' and 'of' must be set together")
+    if ("relation" in value) != ("related_listing" in value):
+        raise ProtocolError(RejectionReason.RECORD_VALUE, "'relation' and 'related_listing' must be set together")
 
 
 def _check_stock_type(value: Collection[str]) -> None:

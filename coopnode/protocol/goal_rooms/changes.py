@@ -136,7 +136,7 @@ def _check_terms(value: Any, name: str) -> None:
 _FIELDS: dict[ChangeKind, tuple[dict[str, validation.FieldValidator], dict[str, validation.FieldValidator]]] = {
     ChangeKind.CREATE: (
         {"title": _LINE, "name": _NAME},
-        # Key of the buyer's published `wanted` record (RFQ).
+        # Key of the buyer's published `rfq` record (RFQ).
         {"wanted": validation.text(1, MAX_KEY_BYTES)},
     ),
     ChangeKind.INVITE: (

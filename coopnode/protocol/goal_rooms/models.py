@@ -173,7 +173,7 @@ class GoalRoom:
     title: str
     created_at_ms: int
     rfq_key: str = ""
-    """Key of the buyer's `wanted` record (RFQ) that the room is about."""
+    """Key of the buyer's `rfq` record (RFQ) that the room is about."""
     participants: dict[bytes, RoomParticipant] = field(default_factory=dict)
     items: dict[bytes, RoomItem] = field(default_factory=dict)
     proposals: dict[bytes, GoalProposal] = field(default_factory=dict)

@@ -23,7 +23,7 @@ from coopnode.protocol.limits import MAX_MEASURES, MAX_MESSAGE_BYTES, MAX_NAME_B
 from coopnode.protocol.messaging.messages import PARTY_ID_BYTES, get_party_member_id
 
 TESTIMONIAL_KIND = "reference"
-COLLECTION = "reference"
+COLLECTION = "testimonial"
 KEY_CHARS = 16
 """A testimonial's record key is the first 16 hex digits of its ID."""
 

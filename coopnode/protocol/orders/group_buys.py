@@ -15,7 +15,7 @@ from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.orders.models import OrderState, compute_quote_total
 
 GROUP_BUY = "pool"
-"""Members-only collection of group buys, and the `ask` field that marks an order as a share of one."""
+"""The `ask` field that marks an order as a share of a group buy."""
 FOR_GROUP_BUY = "for_pool"
 """The `ask` field that marks the organizer's order with the seller."""
 ROUNDING_MINOR = 1
@@ -30,7 +30,7 @@ class GroupBuyStatus(StrEnum):
     """Closed; a quote has been requested from the seller."""
     BOUGHT = "bought"
     """Purchased; every share has its price."""
-    CANCELLED = "off"
+    CANCELLED = "canceled"
     """Nothing was bought and nothing is owed."""
 
 
@@ -39,33 +39,33 @@ class GroupBuy:
     """A group buy record as published by its organizer. Field names are the record's keys."""
 
     title: str
-    owner: bytes
+    seller: bytes
     """Member ID of the seller."""
     sku: str
     currency: str
-    max_minor: int
+    max_piece_price_minor: int
     """Maximum price per piece, including shipping to the organizer."""
-    min_packs: int
+    min_quantity: int
     """Minimum quantity to order from the seller."""
     closes_ms: int
     """Closing time."""
-    state: GroupBuyStatus
-    taken: int
+    status: GroupBuyStatus
+    claimed_pieces: int
     """Pieces requested so far, including the organizer's."""
-    pieces: int = 1
+    pieces_per_unit: int = 1
     """Pieces per unit of sale, such as bottles per case."""
-    most: int = 0
+    max_pieces: int = 0
     """Close early once this many pieces are requested; 0 for no limit."""
-    own: int = 0
+    organizer_pieces: int = 0
     """Pieces that the organizer takes."""
-    spare: int = 0
+    max_extra_pieces: int = 0
     """Extra pieces that the organizer will take to fill the last unit or reach the minimum."""
-    may_leave: bool = False
+    allows_withdrawal: bool = False
     """Whether participants can withdraw before closing."""
-    where: str = ""
+    pickup_location: str = ""
     """Pickup location."""
     text: str = ""
-    why: str = ""
+    cancel_reason: str = ""
     """Cancellation reason code."""
     shares: tuple[bytes, ...] = ()
     """Identifiers of the included shares."""
@@ -73,7 +73,7 @@ class GroupBuy:
     def to_record(self) -> dict[str, Any]:
         """Return the record value, omitting optional fields that are empty."""
         values = {field.name: getattr(self, field.name) for field in fields(self)}
-        values |= {"state": self.state.value, "shares": list(self.shares)}
+        values |= {"status": self.status.value, "shares": list(self.shares)}
         optional = {field.name for field in fields(self) if field.default is not MISSING}
         return {name: value for name, value in values.items() if value or name not in optional}
 
@@ -82,24 +82,24 @@ class GroupBuy:
 
         A partly filled last unit is ordered only if the organizer takes the remainder.
         """
-        needed = max(-(-requested_pieces // self.pieces), self.min_packs)
-        if requested_pieces and needed * self.pieces - requested_pieces <= self.spare:
+        needed = max(-(-requested_pieces // self.pieces_per_unit), self.min_quantity)
+        if requested_pieces and needed * self.pieces_per_unit - requested_pieces <= self.max_extra_pieces:
             return needed
-        full_units = requested_pieces // self.pieces
-        return full_units if full_units >= self.min_packs else 0
+        full_units = requested_pieces // self.pieces_per_unit
+        return full_units if full_units >= self.min_quantity else 0
 
     @property
     def missing_pieces(self) -> int:
         """Number of additional pieces needed before anything is ordered."""
-        if self.calculate_order_quantity(self.taken):
+        if self.calculate_order_quantity(self.claimed_pieces):
             return 0
-        return max(1, self.min_packs * self.pieces - self.spare - self.taken)
+        return max(1, self.min_quantity * self.pieces_per_unit - self.max_extra_pieces - self.claimed_pieces)
 
 
 def parse_group_buy(value: Mapping[str, Any]) -> GroupBuy:
     """Convert a decoded record to a group buy."""
     values = {field.name: value[field.name] for field in fields(GroupBuy) if field.name in value}
-    return GroupBuy(**values | {"state": GroupBuyStatus(value["state"]), "shares": tuple(value.get("shares", ()))})
+    return GroupBuy(**values | {"status": GroupBuyStatus(value["status"]), "shares": tuple(value.get("shares", ()))})
 
 
 def is_group_buy_share(order: OrderState) -> bool:

@@ -34,7 +34,16 @@ from coopnode.protocol.treasury.sales import DAY_MS
 from coopnode.sales.cart.seller_terms import SellerTerms
 from coopnode.storage import Transaction
 
-_PASSTHROUGH_FIELDS = ("who", "criterion", "category", "tag", "skus", "from_packs", "on_steps", "until_ms")
+_PASSTHROUGH_FIELDS = (
+    "audience",
+    "criterion",
+    "category",
+    "tag",
+    "skus",
+    "min_quantity",
+    "applies_to_tiers",
+    "until_ms",
+)
 _QUANTITY_PATTERN = re.compile(r"[1-9][0-9]{0,8}", re.ASCII)
 
 
@@ -44,31 +53,31 @@ def set_discount(
     /,
     *,
     name: str,
-    who: str = MEMBERS,
+    audience: str = MEMBERS,
     criterion: str = "",
     members: Sequence[str] = (),
     skus: Sequence[str] = (),
-    on_steps: bool = False,
+    applies_to_tiers: bool = False,
     **typed: str,
 ) -> tuple[Json, PostCommit]:
     """Create or replace a named discount from user input. Raises InvalidInputError.
 
     Text fields: `percent` ("7.5") or `price` ("12.90") with `currency`; `category` ("Food > Bread"); `tag`;
-    `from_packs`; `until` ("2026-12-31"). *members* are hex IDs.
+    `min_quantity`; `until` ("2026-12-31"). *members* are hex IDs.
     """
     value: dict[str, Any] = {
         "name": " ".join(name.split()),
-        "who": who,
+        "audience": audience,
         **_parse_amount(typed, context.config.currency),
     }
-    if who == CRITERION:
+    if audience == CRITERION:
         value["criterion"] = criterion
-    if who == NAMED:
+    if audience == NAMED:
         value["members"] = sorted({parse_member_id(member) for member in members})
     if skus:
         value["skus"] = list(dict.fromkeys(skus))
-    if on_steps:
-        value["on_steps"] = True
+    if applies_to_tiers:
+        value["applies_to_tiers"] = True
     _validate_discount(context, value | _parse_conditions(typed))
     key, existing = _make_key(name), own_records.get_own_records(tx, context, DISCOUNT)
     if key not in existing and len(existing) >= MAX_DISCOUNT_RULES:
@@ -96,7 +105,7 @@ def list_discounts(tx: Transaction, context: NodeContext) -> tuple[Json, PostCom
         buyer = terms.get_discount_buyer(context.member_id) if rules else None
         for rule in rules:
             if buyer is not None and discounts.matches_buyer(rule, buyer) and not discounts.is_expired(rule, now_ms):
-                effective = {"off_bp": discounts.get_discount_bp(rule, buyer)} if "off_bp" in rule else {}
+                effective = {"discount_bp": discounts.get_discount_bp(rule, buyer)} if "discount_bp" in rule else {}
                 seller = {"member": member_id.hex(), "member_name": catalog.get_member_name(member_id)}
                 offered.append(seller | _serialize_discount({**rule, **effective}, catalog, now_ms))
     own_rules = own_records.get_own_records(tx, context, DISCOUNT).items()
@@ -118,13 +127,13 @@ def _parse_amount(fields: Mapping[str, str], currency: str) -> Json:
     currency = fields.get("currency", "").strip().upper() or currency
     try:
         if price:
-            return {"each_minor": money.parse_price(price, currency), "currency": currency}
-        off_bp, remainder = divmod(money.parse_quantity(percent), 10)
+            return {"unit_price_minor": money.parse_price(price, currency), "currency": currency}
+        discount_bp, remainder = divmod(money.parse_quantity(percent), 10)
     except ParseError as error:
         raise InvalidInputError("{reason:sentence}", reason=error) from error
-    if remainder or not 0 < off_bp <= discounts.BASIS_POINTS:
+    if remainder or not 0 < discount_bp <= discounts.BASIS_POINTS:
         raise InvalidInputError("Enter a percentage above 0 and up to 100, such as 10 or 7.5.")
-    return {"off_bp": off_bp}
+    return {"discount_bp": discount_bp}
 
 
 def _parse_conditions(fields: Mapping[str, str]) -> Json:
@@ -134,10 +143,10 @@ def _parse_conditions(fields: Mapping[str, str]) -> Json:
         conditions["category"] = category
     if tag := fields.get("tag", "").strip():
         conditions["tag"] = tag
-    if min_quantity := fields.get("from_packs", "").strip():
+    if min_quantity := fields.get("min_quantity", "").strip():
         if not _QUANTITY_PATTERN.fullmatch(min_quantity):
             raise InvalidInputError("Enter the minimum quantity as a whole number, such as 10.")
-        conditions["from_packs"] = int(min_quantity)
+        conditions["min_quantity"] = int(min_quantity)
     if day := fields.get("until", "").strip():
         conditions["until_ms"] = parse_date_ms(day) + DAY_MS - 1
     return conditions
@@ -161,14 +170,14 @@ def _make_key(name: str) -> bytes:
 
 def _validate_discount(context: NodeContext, value: Mapping[str, Any]) -> None:
     """Reject a discount that is well-formed but could never apply."""
-    roster, audience = context.require_membership().roster, value.get("who")
+    roster, audience = context.require_membership().roster, value.get("audience")
     if audience == NAMED and not value.get("members"):
         raise InvalidInputError("Select the members who get this discount.")
     if not all(map(roster.is_member, value.get("members", ()))):
         raise InvalidInputError("One of the selected members is not a current member of the co-op.")
     if audience == CRITERION and value.get("criterion") not in parameters.get_criteria(roster.policy):
         raise InvalidInputError("Unknown criterion. Run `coopnode policy list` to see the voted criteria.")
-    if audience == MUTUAL and "off_bp" not in value:
+    if audience == MUTUAL and "discount_bp" not in value:
         raise InvalidInputError("A reciprocal discount must be a percentage, not a fixed price.")
     if "until_ms" in value and value["until_ms"] < context.env.now_ms():
         raise InvalidInputError("The discount end date is in the past. Choose a later date.")
@@ -176,8 +185,8 @@ def _validate_discount(context: NodeContext, value: Mapping[str, Any]) -> None:
 
 def _serialize_discount(rule: DiscountRule, catalog: CatalogReader, now_ms: int) -> Json:
     price = None
-    if "each_minor" in rule:
-        amount_minor, currency = rule["each_minor"], rule["currency"]
+    if "unit_price_minor" in rule:
+        amount_minor, currency = rule["unit_price_minor"], rule["currency"]
         price = {"minor": amount_minor, "currency": currency, "text": money.format_minor(amount_minor, currency)}
     return {
         "name": rule["name"],
@@ -186,7 +195,7 @@ def _serialize_discount(rule: DiscountRule, catalog: CatalogReader, now_ms: int)
             {"member": member_id.hex(), "member_name": catalog.get_member_name(member_id)}
             for member_id in rule.get("members", ())
         ],
-        "off_bp": rule.get("off_bp"),
+        "discount_bp": rule.get("discount_bp"),
         "price": price,
         "is_over": discounts.is_expired(rule, now_ms),
     }

@@ -41,8 +41,8 @@ class MemberPrices:
         record = {**listing, "price_minor": list_price["minor"], "currency": list_price["currency"]}
         tier_starts = {
             1,
-            *(quantity for quantity, _ in listing.get("price_steps", ())),
-            *(rule.get("from_packs", 1) for rule in rules),
+            *(quantity for quantity, _ in listing.get("price_tiers", ())),
+            *(rule.get("min_quantity", 1) for rule in rules),
         }
         prices = [
             (quantity, discounts.calculate_price(rules, buyer, listing["sku"], record, quantity, self._now_ms))
@@ -53,7 +53,7 @@ class MemberPrices:
         base_price = prices[0][1]
         discounted = listing | {
             "price": _serialize_price(base_price.unit_price_minor, list_price["currency"]),
-            "price_steps": _build_price_tiers(prices),
+            "price_tiers": _build_price_tiers(prices),
         }
         return (
             discounted | {"list_price": list_price, "why": base_price.rule_name} if base_price.rule_name else discounted

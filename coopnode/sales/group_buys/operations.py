@@ -72,7 +72,7 @@ def open_group_buy(
         raise InvalidInputError("A group buy must stay open for 1 to {limit} days.", limit=MAX_OPEN_DAYS)
     if min(least, pieces) < 1 or min(most, own, spare) < 0 or max(least * pieces, most, own, spare) > _MAX_PIECES:
         raise InvalidInputError("Quantities in a group buy must be between 1 and {limit}.", limit=_MAX_PIECES)
-    least = max(least, listing.get("minimum", 1))
+    least = max(least, listing.get("min_quantity", 1))
     if most and most < least * pieces - spare:
         raise InvalidInputError("The maximum quantity is below the minimum needed to buy.")
     destination, customer = service.get_own_delivery_details(mailbox)
@@ -89,12 +89,12 @@ def open_group_buy(
         context.env.now_ms() + days * DAY_MS,
         GroupBuyStatus.OPEN,
         own,
-        pieces=pieces,
-        most=most,
-        own=own,
-        spare=spare,
-        may_leave=may_leave,
-        where=where.strip() or customer["address"],
+        pieces_per_unit=pieces,
+        max_pieces=most,
+        organizer_pieces=own,
+        max_extra_pieces=spare,
+        allows_withdrawal=may_leave,
+        pickup_location=where.strip() or customer["address"],
         text=text.strip(),
     )
     key = slugify(name, context.env.random_bytes(2).hex())
@@ -110,7 +110,7 @@ def list_group_buys(tx: Transaction, context: NodeContext) -> tuple[Json, PostCo
     entries = sorted(
         queries.list_known_group_buys(tx, context),
         key=lambda entry: (
-            _STATE_ORDER.index(entry.group_buy.state),
+            _STATE_ORDER.index(entry.group_buy.status),
             entry.group_buy.closes_ms,
             entry.organizer,
             entry.key,
@@ -166,9 +166,9 @@ def close_group_buy(tx: Transaction, context: NodeContext, *, pool: str, off: bo
     if entry.organizer != context.member_id:
         raise InvalidInputError("Only the organizer can close a group buy.")
     seller.require_synced(context)
-    if off and entry.group_buy.state in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):
-        service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "off")
-    elif not off and entry.group_buy.state is GroupBuyStatus.OPEN:
+    if off and entry.group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):
+        service.cancel_group_buy(mailbox, entry.key, entry.group_buy, "by_organizer")
+    elif not off and entry.group_buy.status is GroupBuyStatus.OPEN:
         if entry.group_buy.missing_pieces:  # closing would cancel it, which is not what the user asked for
             raise InvalidInputError(
                 "The minimum has not been reached. Units still needed: {missing_pieces}.",
@@ -247,22 +247,22 @@ def _serialize_group_buy(tx: Transaction, context: NodeContext, entry: GroupBuyE
         "organiser": entry.organizer.hex(),
         "organiser_name": catalog.get_member_name(entry.organizer),
         "is_mine": entry.organizer == context.member_id,
-        "owner": group_buy.owner.hex(),
-        "owner_name": catalog.get_member_name(group_buy.owner),
+        "owner": group_buy.seller.hex(),
+        "owner_name": catalog.get_member_name(group_buy.seller),
         "sku": group_buy.sku,
-        "state": group_buy.state.value,
-        "why": group_buy.why,
-        "said": order_labels.describe_group_buy(group_buy, catalog.get_member_name(group_buy.owner)),
-        "taken": group_buy.taken,
+        "state": group_buy.status.value,
+        "why": group_buy.cancel_reason,
+        "said": order_labels.describe_group_buy(group_buy, catalog.get_member_name(group_buy.seller)),
+        "taken": group_buy.claimed_pieces,
         "missing": group_buy.missing_pieces,
-        "pieces": group_buy.pieces,
-        "min_packs": group_buy.min_packs,
-        "most": group_buy.most or None,
+        "pieces": group_buy.pieces_per_unit,
+        "min_quantity": group_buy.min_quantity,
+        "most": group_buy.max_pieces or None,
         "members": len(group_buy.shares),
-        "max_each": serialize_money(group_buy.max_minor, group_buy.currency),
+        "max_each": serialize_money(group_buy.max_piece_price_minor, group_buy.currency),
         "closes_ms": group_buy.closes_ms,
-        "may_leave": group_buy.may_leave,
-        "where": group_buy.where,
+        "may_leave": group_buy.allows_withdrawal,
+        "where": group_buy.pickup_location,
         "text": group_buy.text,
         "share": None
         if share is None

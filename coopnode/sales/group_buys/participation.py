@@ -32,7 +32,7 @@ def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, custom
     group_buy, context = entry.group_buy, mailbox.context
     if entry.organizer == context.member_id:
         raise InvalidInputError("You are the organizer. Your own share is set when you open the group buy.")
-    if group_buy.state is not GroupBuyStatus.OPEN or context.env.now_ms() > group_buy.closes_ms:
+    if group_buy.status is not GroupBuyStatus.OPEN or context.env.now_ms() > group_buy.closes_ms:
         raise InvalidInputError("This group buy has closed.")
     if find_own_share(mailbox.tx, entry) is not None:
         raise InvalidInputError(
@@ -40,9 +40,11 @@ def request_share(mailbox: MessageBox, entry: GroupBuyEntry, pieces: int, custom
         )
     if pieces < 1:
         raise InvalidInputError("The quantity must be at least 1.")
-    if group_buy.most and group_buy.taken + pieces > group_buy.most:
-        raise InvalidInputError("Only {most} units are left in this group buy.", most=group_buy.most - group_buy.taken)
-    price_limit = PriceLimit(pieces * group_buy.max_minor, group_buy.currency)
+    if group_buy.max_pieces and group_buy.claimed_pieces + pieces > group_buy.max_pieces:
+        raise InvalidInputError(
+            "Only {most} units are left in this group buy.", most=group_buy.max_pieces - group_buy.claimed_pieces
+        )
+    price_limit = PriceLimit(pieces * group_buy.max_piece_price_minor, group_buy.currency)
     items = [(entry.key, pieces)]
     return buyer.request_quote(
         mailbox, entry.organizer, items, {GROUP_BUY: entry.key}, customer, entry.checkout_id, price_limit=price_limit
@@ -68,12 +70,16 @@ def check_can_withdraw(mailbox: MessageBox, order: OrderState) -> None:
     if not mailbox.context.require_membership().roster.can_sell(organizer):
         return  # an organizer who cannot sell cannot complete the group buy
     group_buy = queries.get_member_group_buy(mailbox.tx, organizer, key)
-    if group_buy is None or group_buy.state is GroupBuyStatus.CANCELLED or now_ms > group_buy.closes_ms + COMMITMENT_MS:
+    if (
+        group_buy is None
+        or group_buy.status is GroupBuyStatus.CANCELLED
+        or now_ms > group_buy.closes_ms + COMMITMENT_MS
+    ):
         return
-    if group_buy.state is not GroupBuyStatus.OPEN or now_ms > group_buy.closes_ms:
+    if group_buy.status is not GroupBuyStatus.OPEN or now_ms > group_buy.closes_ms:
         raise InvalidInputError(
             "The group buy has closed and the goods are being ordered. You can leave if it is not completed "
             "within two weeks."
         )
-    if not group_buy.may_leave:
+    if not group_buy.allows_withdrawal:
         raise InvalidInputError("Participants cannot leave this group buy. Contact the organizer.")

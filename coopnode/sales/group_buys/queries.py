@@ -73,7 +73,7 @@ def get_group_buy_checkout_id(order: OrderState, side: OrderSide) -> bytes | Non
 
 def get_own_group_buy(tx: Transaction, context: NodeContext, key: str) -> GroupBuy | None:
     """Return a group buy organized by this member, including unpublished changes."""
-    value = own_records.get_own_record(tx, context, GROUP_BUY, key.encode())
+    value = own_records.get_own_record(tx, context, records.GROUP_BUY, key.encode())
     return None if value is None else _parse_group_buy(key.encode(), value)
 
 
@@ -81,7 +81,7 @@ def list_own_group_buys(tx: Transaction, context: NodeContext) -> dict[str, Grou
     """Return this member's group buys by key."""
     parsed = (
         (key, _parse_group_buy(key, value))
-        for key, value in own_records.get_own_records(tx, context, GROUP_BUY).items()
+        for key, value in own_records.get_own_records(tx, context, records.GROUP_BUY).items()
     )
     return {key.decode(): group_buy for key, group_buy in parsed if group_buy is not None}
 
@@ -90,7 +90,7 @@ def publish_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy | None)
     """Publish an own group buy's state to all members; None deletes it."""
     value = None if group_buy is None else group_buy.to_record()
     mailbox.post_commit.merge(
-        own_records.publish_records(mailbox.tx, mailbox.context, [(GROUP_BUY, key.encode(), value)])
+        own_records.publish_records(mailbox.tx, mailbox.context, [(records.GROUP_BUY, key.encode(), value)])
     )
 
 
@@ -114,12 +114,12 @@ def list_known_group_buys(
 
 def get_member_group_buy(tx: Transaction, organizer: bytes, key: str) -> GroupBuy | None:
     """Return another member's group buy, if it is known here."""
-    value = tx.catalogs.get(StreamId(organizer, STREAM_MEMBERS), GROUP_BUY, key.encode())
+    value = tx.catalogs.get(StreamId(organizer, STREAM_MEMBERS), records.GROUP_BUY, key.encode())
     return None if value is None else _parse_group_buy(key.encode(), value)
 
 
 def _iter_member_group_buys(tx: Transaction, member_id: bytes) -> Iterator[GroupBuyEntry]:
-    rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), GROUP_BUY)
+    rows = tx.catalogs.iter_records(StreamId(member_id, STREAM_MEMBERS), records.GROUP_BUY)
     for (key, value), _ in zip(rows, range(_MAX_PER_ORGANIZER), strict=False):
         group_buy = _parse_group_buy(key, value)
         if group_buy is not None:
@@ -129,6 +129,6 @@ def _iter_member_group_buys(tx: Transaction, member_id: bytes) -> Iterator[Group
 def _parse_group_buy(key: bytes, value: bytes) -> GroupBuy | None:
     """Parse a record; None if it is invalid."""
     try:
-        return group_buys.parse_group_buy(records.decode_record(GROUP_BUY, key, value))
+        return group_buys.parse_group_buy(records.decode_record(records.GROUP_BUY, key, value))
     except ProtocolError:
         return None

@@ -50,12 +50,14 @@ RETENTION_MS = 90 * 24 * 3600 * 1000
 """How long a finished group buy stays visible."""
 
 CANCELLATION_MESSAGES = {
-    "missed": "The group buy did not reach its minimum. Nothing was bought and you owe nothing.",
-    "dearer": "The goods are no longer available on the group buy's terms. Nothing was bought and you owe nothing.",
-    "refused": "The supplier could not deliver. Nothing was bought and you owe nothing.",
-    "silent": "The supplier did not respond in time. Nothing was bought and you owe nothing.",
-    "gone": "The supplier or the organizer is no longer selling. Nothing was bought and you owe nothing.",
-    "off": "The organizer cancelled the group buy. You owe nothing.",
+    "below_minimum": "The group buy did not reach its minimum. Nothing was bought and you owe nothing.",
+    "terms_changed": (
+        "The goods are no longer available on the group buy's terms. Nothing was bought and you owe nothing."
+    ),
+    "rejected": "The supplier could not deliver. Nothing was bought and you owe nothing.",
+    "timed_out": "The supplier did not respond in time. Nothing was bought and you owe nothing.",
+    "not_selling": "The supplier or the organizer is no longer selling. Nothing was bought and you owe nothing.",
+    "by_organizer": "The organizer cancelled the group buy. You owe nothing.",
 }
 """Messages by the cancellation reason in the record."""
 CLOSED_MESSAGE = "This group buy has closed."
@@ -98,24 +100,28 @@ def handle_share(mailbox: MessageBox, thread_id: bytes, order: OrderState) -> bo
         _send_event(mailbox, thread_id, order, {"step": OrderEventKind.ACCEPT.value, "number": number})
         return True
     if order.status is OrderStatus.REQUESTED:
-        if is_enrolled and group_buy is not None and group_buy.state in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):
+        if is_enrolled and group_buy is not None and group_buy.status in (GroupBuyStatus.OPEN, GroupBuyStatus.BUYING):
             return True
         reason = _get_rejection_message(mailbox, order, group_buy)
         if reason or group_buy is None:
             _reject_share(mailbox, thread_id, order, reason)
             return True
         group_buy = replace(
-            group_buy, taken=group_buy.taken + get_share_pieces(order), shares=(*group_buy.shares, mark)
+            group_buy,
+            claimed_pieces=group_buy.claimed_pieces + get_share_pieces(order),
+            shares=(*group_buy.shares, mark),
         )
         queries.publish_group_buy(mailbox, key, group_buy)
         advance_group_buy(mailbox, key, group_buy)
         return True
     if (
-        is_enrolled and group_buy is not None and group_buy.state is GroupBuyStatus.OPEN
+        is_enrolled and group_buy is not None and group_buy.status is GroupBuyStatus.OPEN
     ):  # the participant has withdrawn
         remaining = tuple(share_mark for share_mark in group_buy.shares if share_mark != mark)
         queries.publish_group_buy(
-            mailbox, key, replace(group_buy, taken=group_buy.taken - get_share_pieces(order), shares=remaining)
+            mailbox,
+            key,
+            replace(group_buy, claimed_pieces=group_buy.claimed_pieces - get_share_pieces(order), shares=remaining),
         )
     return False
 
@@ -134,7 +140,7 @@ def advance_group_buys(mailbox: MessageBox) -> None:
         return
     cutoff_ms = mailbox.context.env.now_ms() - RETENTION_MS
     for key, group_buy in queries.list_own_group_buys(mailbox.tx, mailbox.context).items():
-        if group_buy.state in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELLED) and group_buy.closes_ms < cutoff_ms:
+        if group_buy.status in (GroupBuyStatus.BOUGHT, GroupBuyStatus.CANCELLED) and group_buy.closes_ms < cutoff_ms:
             queries.publish_group_buy(mailbox, key, None)
         else:
             advance_group_buy(mailbox, key, group_buy)
@@ -143,12 +149,14 @@ def advance_group_buys(mailbox: MessageBox) -> None:
 def advance_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> None:
     """Take the action that a group buy's state requires."""
     purchase = _find_bulk_order(mailbox, key)
-    if group_buy.state is GroupBuyStatus.OPEN and _is_due_to_close(mailbox, key, group_buy):
+    if group_buy.status is GroupBuyStatus.OPEN and _is_due_to_close(mailbox, key, group_buy):
         close_and_purchase(mailbox, key, group_buy)
-    elif group_buy.state is GroupBuyStatus.BUYING:
+    elif group_buy.status is GroupBuyStatus.BUYING:
         _track_bulk_order(mailbox, key, group_buy, purchase)
-    elif group_buy.state is GroupBuyStatus.BOUGHT and purchase is not None and purchase.status == OrderStatus.CANCELLED:
-        cancel_group_buy(mailbox, key, group_buy, "refused")
+    elif (
+        group_buy.status is GroupBuyStatus.BOUGHT and purchase is not None and purchase.status == OrderStatus.CANCELLED
+    ):
+        cancel_group_buy(mailbox, key, group_buy, "rejected")
 
 
 def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> None:
@@ -156,16 +164,16 @@ def close_and_purchase(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> No
     tx, context, roster = mailbox.tx, mailbox.context, mailbox.context.require_membership().roster
     tx.meta.set(_deadline_key(key), None)
     shares = _load_shares(mailbox, key, group_buy)
-    taken = group_buy.own + sum(share.pieces for share in shares)
+    taken = group_buy.organizer_pieces + sum(share.pieces for share in shares)
     marks = tuple(queries.derive_share_mark(share.thread_id) for share in shares)
     group_buy = replace(
-        group_buy, state=GroupBuyStatus.BUYING, closes_ms=context.env.now_ms(), taken=taken, shares=marks
+        group_buy, status=GroupBuyStatus.BUYING, closes_ms=context.env.now_ms(), claimed_pieces=taken, shares=marks
     )
     quantity = group_buy.calculate_order_quantity(taken)
     if not quantity:
-        cancel_group_buy(mailbox, key, group_buy, "missed")
-    elif not roster.can_sell(group_buy.owner) or not roster.can_sell(context.member_id):
-        cancel_group_buy(mailbox, key, group_buy, "gone")
+        cancel_group_buy(mailbox, key, group_buy, "below_minimum")
+    elif not roster.can_sell(group_buy.seller) or not roster.can_sell(context.member_id):
+        cancel_group_buy(mailbox, key, group_buy, "not_selling")
     else:
         queries.publish_group_buy(
             mailbox, key, group_buy
@@ -181,9 +189,9 @@ def cancel_group_buy(mailbox: MessageBox, key: str, group_buy: GroupBuy, reason:
         key,
         replace(
             group_buy,
-            state=GroupBuyStatus.CANCELLED,
+            status=GroupBuyStatus.CANCELLED,
             closes_ms=min(group_buy.closes_ms, mailbox.context.env.now_ms()),
-            why=reason,
+            cancel_reason=reason,
         ),
     )
     purchase = _find_bulk_order(mailbox, key)
@@ -221,15 +229,17 @@ def _request_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, quan
     try:
         buyer.request_quote(
             mailbox,
-            group_buy.owner,
+            group_buy.seller,
             [(group_buy.sku, quantity)],
             {**destination, FOR_GROUP_BUY: key},
             customer,
             queries.derive_checkout_id(mailbox.context.member_id, key),
-            price_limit=PriceLimit(quantity * group_buy.pieces * group_buy.max_minor, group_buy.currency),
+            price_limit=PriceLimit(
+                quantity * group_buy.pieces_per_unit * group_buy.max_piece_price_minor, group_buy.currency
+            ),
         )
     except InvalidInputError:
-        cancel_group_buy(mailbox, key, group_buy, "refused")
+        cancel_group_buy(mailbox, key, group_buy, "rejected")
 
 
 def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderRow | None) -> None:
@@ -237,9 +247,9 @@ def _track_bulk_order(mailbox: MessageBox, key: str, group_buy: GroupBuy, purcha
     elapsed_ms = mailbox.context.env.now_ms() - group_buy.closes_ms
     if purchase is None or purchase.status in (OrderStatus.REQUESTED, OrderStatus.ORDERED):
         if elapsed_ms > SUPPLIER_TIMEOUT_MS:
-            cancel_group_buy(mailbox, key, group_buy, "silent")
+            cancel_group_buy(mailbox, key, group_buy, "timed_out")
     elif purchase.status in (OrderStatus.REJECTED, OrderStatus.CANCELLED):
-        cancel_group_buy(mailbox, key, group_buy, "refused")
+        cancel_group_buy(mailbox, key, group_buy, "rejected")
     elif purchase.status == OrderStatus.QUOTED:
         _review_quote(mailbox, key, group_buy, purchase.thread_id)
     else:
@@ -253,14 +263,14 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
         return
     if authorization is None:  # lost in a restore from backup
         _, customer = get_own_delivery_details(mailbox)
-        pieces = sum(quantity for _, quantity in order.request["items"]) * group_buy.pieces
-        price_limit = PriceLimit(pieces * group_buy.max_minor, group_buy.currency)
+        pieces = sum(quantity for _, quantity in order.request["items"]) * group_buy.pieces_per_unit
+        price_limit = PriceLimit(pieces * group_buy.max_piece_price_minor, group_buy.currency)
         authorization = buyer.save_authorization(
             mailbox, thread_id, queries.derive_checkout_id(mailbox.context.member_id, key), customer, price_limit
         )
     method_index = buyer.find_authorized_method(order, authorization)
     if method_index is None:
-        cancel_group_buy(mailbox, key, group_buy, "dearer")
+        cancel_group_buy(mailbox, key, group_buy, "terms_changed")
     else:
         buyer.place_order(mailbox, thread_id, order, method_index)
 
@@ -268,9 +278,9 @@ def _review_quote(mailbox: MessageBox, key: str, group_buy: GroupBuy, thread_id:
 def _quote_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: OrderState) -> None:
     """Quote each participant their part of the goods, the cost and the shipping."""
     billable = [(line.quoted, purchase.get_billable_quantity(line)) for line in purchase.lines]
-    total_pieces = sum(quantity for _, quantity in billable) * group_buy.pieces
+    total_pieces = sum(quantity for _, quantity in billable) * group_buy.pieces_per_unit
     shares = _load_shares(mailbox, key, group_buy)
-    allocated = allocate_pieces(total_pieces, [group_buy.own, *(enrolled.pieces for enrolled in shares)])
+    allocated = allocate_pieces(total_pieces, [group_buy.organizer_pieces, *(enrolled.pieces for enrolled in shares)])
     fee_minor = (
         purchase.shipping_method["fee_minor"]
         if purchase.shipping_method is not None and purchase.has_shipping_fee
@@ -281,7 +291,9 @@ def _quote_shares(mailbox: MessageBox, key: str, group_buy: GroupBuy, purchase: 
         allocate_by_weight(fee_minor, allocated),
     )
     queries.publish_group_buy(
-        mailbox, key, replace(group_buy, state=GroupBuyStatus.BOUGHT, own=allocated[0], taken=total_pieces)
+        mailbox,
+        key,
+        replace(group_buy, status=GroupBuyStatus.BOUGHT, organizer_pieces=allocated[0], claimed_pieces=total_pieces),
     )
     for share, pieces, goods_minor, shipping_minor in zip(shares, allocated[1:], goods[1:], fees[1:], strict=True):
         if pieces:
@@ -308,8 +320,8 @@ def _build_share_quote(
     quoted = purchase.lines[0].quoted
     line = {"sku": key, "title": group_buy.title, **({"tax_bp": quoted["tax_bp"]} if "tax_bp" in quoted else {})}
     method = {"name": PICKUP_METHOD_NAME, "way": ShippingKind.PICKUP.value, "fee_minor": fee_minor}
-    if group_buy.where:
-        method["where"] = group_buy.where
+    if group_buy.pickup_location:
+        method["where"] = group_buy.pickup_location
     if purchase.shipping_method is not None and "tax_bp" in purchase.shipping_method:
         method["tax_bp"] = purchase.shipping_method["tax_bp"]
     roster = mailbox.context.require_membership().roster
@@ -320,7 +332,7 @@ def _build_share_quote(
         "delivery": [method],
         "until_ms": mailbox.context.env.now_ms() + SHARE_QUOTE_TTL_MS,
         "fee_bp": purchase.quote.get("fee_bp", 0),
-        "fee_by": group_buy.owner,
+        "fee_by": group_buy.seller,
         "page": roster.slot,
         **({"on_bill": True} if statements.is_central_billing_enabled(roster.policy) else {}),
     }
@@ -350,18 +362,18 @@ def _get_rejection_message(mailbox: MessageBox, order: OrderState, group_buy: Gr
         return INVALID_SHARE_MESSAGE
     if (
         group_buy is None
-        or group_buy.state is not GroupBuyStatus.OPEN
+        or group_buy.status is not GroupBuyStatus.OPEN
         or order.history[0].message.sent_at_ms > group_buy.closes_ms
     ):
         return (
             CLOSED_MESSAGE
-            if group_buy is None or not group_buy.why
-            else CANCELLATION_MESSAGES.get(group_buy.why, CLOSED_MESSAGE)
+            if group_buy is None or not group_buy.cancel_reason
+            else CANCELLATION_MESSAGES.get(group_buy.cancel_reason, CLOSED_MESSAGE)
         )
     if not mailbox.context.require_membership().roster.is_member(get_party_member_id(order.buyer)):
         return NOT_A_MEMBER_MESSAGE
     if (
-        group_buy.taken + get_share_pieces(order) > (group_buy.most or MAX_GROUP_BUY_PIECES)
+        group_buy.claimed_pieces + get_share_pieces(order) > (group_buy.max_pieces or MAX_GROUP_BUY_PIECES)
         or len(group_buy.shares) >= MAX_GROUP_BUY_SHARES
     ):
         return FULL_MESSAGE
@@ -376,7 +388,7 @@ def get_share_pieces(order: OrderState) -> int:
 def _is_due_to_close(mailbox: MessageBox, key: str, group_buy: GroupBuy) -> bool:
     """Return whether a group buy is full, or past its deadline and grace period."""
     meta, now_ms = mailbox.tx.meta, mailbox.context.env.now_ms()
-    if 0 < group_buy.most <= group_buy.taken:
+    if 0 < group_buy.max_pieces <= group_buy.claimed_pieces:
         return True
     if now_ms < group_buy.closes_ms:
         return False

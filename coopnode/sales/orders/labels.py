@@ -236,26 +236,26 @@ def format_notification(kind: str, side: str, *, number: str, name: str) -> str:
 
 def describe_group_buy(group_buy: GroupBuy, supplier_name: str) -> str:
     """Describe a group buy's progress."""
-    if group_buy.state is GroupBuyStatus.OPEN and group_buy.missing_pieces:
+    if group_buy.status is GroupBuyStatus.OPEN and group_buy.missing_pieces:
         return ngettext(
             "{number} more unit is needed to reach the minimum.",
             "{number} more units are needed to reach the minimum.",
             group_buy.missing_pieces,
         )
-    if group_buy.state is GroupBuyStatus.CANCELLED:
+    if group_buy.status is GroupBuyStatus.CANCELLED:
         labels = {
-            "missed": _("The minimum was not reached. Nothing was bought."),
-            "dearer": _("The goods sold out or the price went up. Nothing was bought."),
-            "refused": _("{name} could not deliver.", name=supplier_name),
-            "silent": _("{name} did not respond in time. Nothing was bought.", name=supplier_name),
-            "gone": _("{name} or the organizer is no longer selling.", name=supplier_name),
+            "below_minimum": _("The minimum was not reached. Nothing was bought."),
+            "terms_changed": _("The goods sold out or the price went up. Nothing was bought."),
+            "rejected": _("{name} could not deliver.", name=supplier_name),
+            "timed_out": _("{name} did not respond in time. Nothing was bought.", name=supplier_name),
+            "not_selling": _("{name} or the organizer is no longer selling.", name=supplier_name),
         }
-        return labels.get(group_buy.why, _("Cancelled by the organizer."))
+        return labels.get(group_buy.cancel_reason, _("Cancelled by the organizer."))
     return {
         GroupBuyStatus.OPEN: _("Minimum reached. The order is placed when the group buy closes."),
         GroupBuyStatus.BUYING: _("Closed and ordered from {name}.", name=supplier_name),
         GroupBuyStatus.BOUGHT: _("Purchased. The organizer will tell you when your share is ready for pickup."),
-    }[group_buy.state]
+    }[group_buy.status]
 
 
 def format_line_quantities(order: OrderState, rows: Iterable[tuple[int, int]]) -> str:

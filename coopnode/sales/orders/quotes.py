@@ -94,7 +94,7 @@ def compute_quote(
         elif currency and listing["currency"] != currency:
             unavailable.append((sku, OTHER_CURRENCY))
         else:
-            min_quantity, available = listing.get("minimum", 1), get_available(sku)
+            min_quantity, available = listing.get("min_quantity", 1), get_available(sku)
             if quantity < min_quantity:
                 quantity = min_quantity
                 unavailable.append((sku, MINIMUM_QUANTITY))
@@ -139,7 +139,7 @@ def _merge_items(items: list[list[Any]]) -> dict[str, int]:
 
 def _build_line(sku: str, listing: Mapping[str, Any], quantity: int) -> QuoteFields:
     min_quantity, unit_price_minor = 1, listing["price_minor"]
-    for tier_quantity, price_minor in listing.get("price_steps", ()):
+    for tier_quantity, price_minor in listing.get("price_tiers", ()):
         if quantity >= tier_quantity:
             min_quantity, unit_price_minor = tier_quantity, price_minor
     line = {"sku": sku, "title": listing["title"], "packs": quantity, "each_minor": unit_price_minor}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from coopnode.catalog import publication_status, shipping_terms
-from coopnode.catalog.shipping_terms import DELIVERY
+from coopnode.catalog.shipping_terms import SHIPPING_KIND
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.common.schemas import Json
 from coopnode.core import own_records
@@ -21,7 +21,7 @@ def set_shipping_method(tx: Transaction, context: NodeContext, *, way: str, data
     if not way:
         raise InvalidInputError("Enter a name for the shipping method, such as parcel or cargo bike.")
     post_commit = own_records.publish_records(
-        tx, context, [(POLICY, shipping_terms.derive_shipping_key(way), {"kind": DELIVERY, "name": way, **data})]
+        tx, context, [(POLICY, shipping_terms.derive_shipping_key(way), {"kind": SHIPPING_KIND, "name": way, **data})]
     )
     return publication_status.legacy_publication_status(tx, context), post_commit
 

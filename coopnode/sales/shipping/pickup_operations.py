@@ -16,7 +16,7 @@ from coopnode.protocol.limits import MAX_KEY_BYTES
 from coopnode.sales.shipping.pickup_routes import PICKUP_ROUTE_KIND
 from coopnode.storage import Transaction
 
-_KEY_PREFIX = b"carriage/"
+_KEY_PREFIX = b"pickup-route/"
 
 
 def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, data: Json) -> tuple[Json, PostCommit]:
@@ -58,7 +58,7 @@ def list_pickup_routes(tx: Transaction, context: NodeContext) -> tuple[Json, Pos
                 for name in ("fee", "per_stop", "per_km")
             },
             "within_m": record.get("within_m"),
-            "max_g": record.get("max_g"),
+            "max_weight_g": record.get("max_weight_g"),
         }
         for record in route_records
         if record["kind"] == PICKUP_ROUTE_KIND and "fee_minor" in record

@@ -24,7 +24,7 @@ from coopnode.sales.orders.quotes import UNKNOWN_SKU, QuoteDraft
 from coopnode.shopping.planner.distances import GeoPointE7, estimate_travel_matrix
 from coopnode.storage import Transaction
 
-PICKUP_ROUTE_KIND = "carriage"
+PICKUP_ROUTE_KIND = "pickup_route"
 RecordBody = dict[str, Any]
 
 
@@ -51,7 +51,9 @@ class PickupRouteTerms:
     def can_serve(self, locations: Sequence[GeoPointE7], grams: int, country: str) -> bool:
         """Return whether these locations, this load and this country are within the terms."""
         record = self.record
-        if grams > record.get("max_g", grams) or (country and country not in record.get("countries", (country,))):
+        if grams > record.get("max_weight_g", grams) or (
+            country and country not in record.get("countries", (country,))
+        ):
             return False
         if "within_m" not in record:
             return True

@@ -48,10 +48,8 @@ class StorefrontSectionSchema(ApiResponse, frozen=True, kw_only=True):
     text: str
     together: Annotated[bool, describe_field("Whether the items are bought together as a bundle.")]
     goes: Annotated[
-        Literal["", "with", "instead"],
-        describe_field(
-            "Relation to the listing `of`: accessories (with) or alternatives (instead). Empty if unrelated."
-        ),
+        Literal["", "accessory", "alternative"],
+        describe_field("Relation to the listing `of`: accessories or alternatives. Empty if unrelated."),
     ]
     of: ListingRefSchema | None
     articles: tuple[StorefrontItemSchema, ...]

@@ -69,15 +69,15 @@ def set_section(
         raise NotFoundError("This storefront has no such section.")
     record: dict[str, Any] = {} if existing is None else dict(existing.record)
     related = [resolve_member(tx, context, of[0]), of[1]] if of else of
-    if related and related != record.get("of"):
+    if related and related != record.get("related_listing"):
         _require_listing(tx, context, *related)
     updates = {
         "name": " ".join(name.split()),
         "text": text and text.strip(),
         "position": position,
-        "together": together,
-        "of": related,
-        "goes": None if of is None else of and (goes or "with"),
+        "is_bundle": together,
+        "related_listing": related,
+        "relation": None if of is None else of and (goes or "accessory"),
     }
     record |= {field: value for field, value in updates.items() if value is not None}
     record = {field: value for field, value in record.items() if value is not False and value not in ("", [], (), -1)}
@@ -117,7 +117,7 @@ def add_section_item(
         raise InvalidInputError(
             "A section can hold at most {limit} products. Create another section.", limit=MAX_SECTION_ITEMS
         )
-    return _save_section(tx, context, front, StorefrontSection(existing.key, {**existing.record, "goods": items}))
+    return _save_section(tx, context, front, StorefrontSection(existing.key, {**existing.record, "items": items}))
 
 
 def remove_section_item(
@@ -133,9 +133,9 @@ def remove_section_item(
     items = [item for item in existing.items if item[:2] != [seller, sku]]
     if len(items) == len(existing.items):
         raise NotFoundError("This product is not in this section.")
-    record = {name: value for name, value in existing.record.items() if name != "goods"}
+    record = {name: value for name, value in existing.record.items() if name != "items"}
     return _save_section(
-        tx, context, front, StorefrontSection(existing.key, record | ({"goods": items} if items else {}))
+        tx, context, front, StorefrontSection(existing.key, record | ({"items": items} if items else {}))
     )
 
 

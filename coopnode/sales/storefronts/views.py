@@ -41,12 +41,12 @@ class StorefrontSection:
     @property
     def items(self) -> list[list[Any]]:
         """Rows of (member, SKU, quantity, note)."""
-        return list(self.record.get("goods", ()))
+        return list(self.record.get("items", ()))
 
     @property
     def related_listing(self) -> tuple[bytes, str] | None:
         """The listing that the section relates to, if any."""
-        return tuple(self.record["of"]) if "of" in self.record else None
+        return tuple(self.record["related_listing"]) if "related_listing" in self.record else None
 
 
 def get_storefront(tx: Transaction, context: NodeContext, member_id: bytes, key: str) -> Json:
@@ -118,8 +118,8 @@ def _serialize_section(
         "name": section.record["name"],
         "text": section.record.get("text", ""),
         "position": section.record.get("position"),
-        "together": section.record.get("together", False),
-        "goes": section.record.get("goes", ""),
+        "together": section.record.get("is_bundle", False),
+        "goes": section.record.get("relation", ""),
         "of": None if related is None else {"member": related[0].hex(), "sku": related[1]},
         "articles": items,
         "missing": missing,

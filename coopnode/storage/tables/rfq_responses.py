@@ -15,7 +15,7 @@ class RfqResponseRow:
     requester: bytes
     responder: bytes
     rfq_key: str
-    """Key of the requester's `wanted` record."""
+    """Key of the requester's `rfq` record."""
     kind: str
     """`offer`, `goal` or `help`."""
     text: str

@@ -17,7 +17,7 @@ from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
 
 PATH = "/admin/discounts"
-TEXT_FIELDS = ("percent", "price", "currency", "category", "tag", "from_packs", "until")
+TEXT_FIELDS = ("percent", "price", "currency", "category", "tag", "min_quantity", "until")
 _CRITERION_PREFIX = f"{CRITERION}:"
 
 
@@ -43,7 +43,8 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             return {
                 **result,
                 "one": {
-                    name: values.get(name, "") for name in ("name", "who", "members", "skus", "on_steps", *TEXT_FIELDS)
+                    name: values.get(name, "")
+                    for name in ("name", "audience", "members", "skus", "applies_to_tiers", *TEXT_FIELDS)
                 },
                 "others": [member for member in catalog.list_members() if member["member"] != me],
                 "criteria": parameters.get_criteria(node.context.require_membership().roster.policy),
@@ -54,16 +55,16 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def save_discount(request: web.Request, form: Form) -> web.StreamResponse:
         """Create or update a discount."""
-        audience, _, criterion = form.get("who", MEMBERS).partition(":")
+        audience, _, criterion = form.get("audience", MEMBERS).partition(":")
         try:
             await admin.run_operation(
                 "discount.set",
                 name=form.get("name", ""),
-                who=audience,
+                audience=audience,
                 criterion=criterion,
                 members=form.get("members", "").split(),
                 skus=[sku.strip() for sku in form.get("skus", "").split(",") if sku.strip()],
-                on_steps="on_steps" in form,
+                applies_to_tiers="applies_to_tiers" in form,
                 **{name: form.get(name, "") for name in TEXT_FIELDS},
             )
         except NodeError as error:
@@ -83,20 +84,22 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 def _to_form_values(discount: Json | None, currency: str) -> Json:
     """Return the form values for a discount."""
     if discount is None:
-        return {"currency": currency, "who": MEMBERS}
+        return {"currency": currency, "audience": MEMBERS}
     amount, _, price_currency = (discount["price"] or {"text": ""})["text"].partition(" ")
     until_ms = discount["until_ms"]
     return {
         "name": discount["name"],
-        "who": f"{_CRITERION_PREFIX}{discount['criterion']}" if discount["who"] == CRITERION else discount["who"],
+        "audience": f"{_CRITERION_PREFIX}{discount['criterion']}"
+        if discount["audience"] == CRITERION
+        else discount["audience"],
         "members": "\n".join(member["member"] for member in discount["members"]),
-        "percent": "" if discount["off_bp"] is None else f"{discount['off_bp'] / 100:g}",
+        "percent": "" if discount["discount_bp"] is None else f"{discount['discount_bp'] / 100:g}",
         "price": amount,
         "currency": price_currency or currency,
         "category": " > ".join(discount["category"] or ()),
         "tag": discount["tag"] or "",
         "skus": ", ".join(discount["skus"] or ()),
-        "from_packs": str(discount["from_packs"] or ""),
-        "on_steps": "1" if discount["on_steps"] else "",
+        "min_quantity": str(discount["min_quantity"] or ""),
+        "applies_to_tiers": "1" if discount["applies_to_tiers"] else "",
         "until": "" if until_ms is None else datetime.fromtimestamp(until_ms / 1_000, UTC).strftime("%Y-%m-%d"),
     }

@@ -134,7 +134,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
 FIELDS = (
     *("sku", "title", "price", "currency", "quantity", "text", "category", "brand", "unit", "pack", "gtin", "tax"),
-    *("tax_included", "minimum", "tags", "url", "attributes"),
+    *("tax_included", "min_quantity", "tags", "url", "attributes"),
     "image",
 )
 """The fields of the listing form."""
@@ -174,7 +174,7 @@ def _to_form_values(item: Json) -> Json:
         "gtin": listing.get("gtin", ""),
         "tax": money.format_milli(listing["tax_bp"] * 10) if "tax_bp" in listing else "",
         "tax_included": "1" if listing.get("tax_included", True) else "",
-        "minimum": str(listing.get("minimum", "")),
+        "min_quantity": str(listing.get("min_quantity", "")),
         "tags": ", ".join(listing.get("tags", ())),
         "url": listing.get("url", ""),
         "attributes": "\n".join(f"{name}: {value}" for name, value in listing.get("attributes", {}).items()),
@@ -214,7 +214,7 @@ def _parse_listing_form(form: Form, before: Json) -> Json:
         ("pack", "pack_milli", money.parse_quantity),
         ("gtin", "gtin", fields.parse_gtin),
         ("tax", "tax_bp", fields.parse_tax_bp),
-        ("minimum", "minimum", fields.parse_integer),
+        ("min_quantity", "min_quantity", fields.parse_integer),
         ("tags", "tags", fields.parse_tags),
     ):
         if values[name]:

@@ -71,7 +71,7 @@ def _format_throttled(
     if entry.kind == "heads":
         rule = publication_status.describe_rate_quota(quota, "heads")
         rule = (
-            f"{rule}, {publication_status.describe_rate_quota(quota, 'ops')}, "
+            f"{rule}, {publication_status.describe_rate_quota(quota, 'changes')}, "
             f"{publication_status.describe_rate_quota(quota, 'bytes')}"
         )
         text = _(

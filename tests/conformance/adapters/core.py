@@ -157,8 +157,12 @@ def op_operations(inputs: VectorInput) -> VectorOutput:
     summary = chunks.summarize_delta(bodies)
     if "head" in inputs:
         parsed = head.decode_head(unhex(inputs["head"]))
-        if (summary.root, summary.count, summary.size) != (parsed.ops_root, parsed.ops_count, parsed.ops_bytes):
-            raise ProtocolError(RejectionReason.OPS_MISMATCH, "the deltas do not match the head")
+        if (summary.root, summary.count, summary.size) != (
+            parsed.delta_root,
+            parsed.delta_op_count,
+            parsed.delta_bytes,
+        ):
+            raise ProtocolError(RejectionReason.DELTA_MISMATCH, "the deltas do not match the head")
     return {"root": summary.root.hex(), "count": summary.count, "size": summary.size}
 
 

@@ -95,12 +95,12 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "currency": lambda value: check_alphabet(value, UPPER, 3, 3),
             "gtin": check_gtin,
             "language": text_field(2, 35),
-            "minimum": integer(1, 10**9),
+            "min_quantity": integer(1, 10**9),
             "pack_milli": integer(1, 10**15),
             "image_urls": array_of(1, 16, URL),
             "images": array_of(1, 16, KEY),
             "price_minor": integer(0, 10**15),
-            "price_steps": check_price_tiers,
+            "price_tiers": check_price_tiers,
             "tags": array_of(1, 32, SHORT_TEXT),
             "tax_bp": integer(0, 10000),
             "tax_included": boolean,
@@ -132,12 +132,12 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
     "section": (
         {"name": text_field(1, 120)},
         {
-            "goes": lambda value: require(value in ("with", "instead"), "out_of_range"),
-            "goods": array_of(1, 64, check_section_item),
-            "of": pair_of(binary(20), text_field(1, 64)),
+            "relation": lambda value: require(value in ("accessory", "alternative"), "out_of_range"),
+            "items": array_of(1, 64, check_section_item),
+            "related_listing": pair_of(binary(20), text_field(1, 64)),
             "position": integer(0, 10**6),
             "text": LONG_TEXT,
-            "together": boolean,
+            "is_bundle": boolean,
         },
     ),
     "policy": (
@@ -154,7 +154,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "days": pair_of(integer(0, 365), integer(0, 365)),
             "fee_minor": integer(0, 10**15),
             "free_from_minor": integer(0, 10**15),
-            "max_g": integer(1, 10**9),
+            "max_weight_g": integer(1, 10**9),
             "per_km_minor": integer(0, 10**15),
             "per_stop_minor": integer(0, 10**15),
             "tax_bp": integer(0, 10**4),
@@ -163,7 +163,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "within_m": integer(1, 21_000_000),
         },
     ),
-    "wanted": (
+    "rfq": (
         {"title": text_field(1, 500), "updated_at_ms": integer(0, 2**53)},
         {
             "budget_minor": integer(0, 10**15),
@@ -174,7 +174,7 @@ RECORD_SCHEMAS: dict[str, tuple[dict[str, Validator], dict[str, Validator]]] = {
             "text": LONG_TEXT,
             "unit": lambda value: check_alphabet(value, UPPER + DIGITS, 2, 3),
             "until_ms": integer(0, 2**53),
-            "where": text_field(1, 200),
+            "location": text_field(1, 200),
         },
     ),
 }
@@ -207,13 +207,13 @@ def parse_record(collection: str, key: bytes, data: bytes) -> dict[str, Any]:
         raise RejectionError("record_value") from None
     if collection == "listing":
         require(("price_minor" in value) == ("currency" in value), "record_value")
-        require("price_steps" not in value or "price_minor" in value, "record_value")
+        require("price_tiers" not in value or "price_minor" in value, "record_value")
     if collection == "policy":
         money = {"fee_minor", "free_from_minor", "minimum_minor", "per_km_minor", "per_stop_minor"} & set(value)
         require(not money or "currency" in value, "record_value")
     if collection == "section":
-        require(("goes" in value) == ("of" in value), "record_value")
-    if collection == "wanted":
+        require(("relation" in value) == ("related_listing" in value), "record_value")
+    if collection == "rfq":
         require(("budget_minor" in value) == ("currency" in value), "record_value")
     if collection == "stock":
         require(("quantity_milli" in value) != ("available" in value), "record_value")
@@ -402,7 +402,9 @@ def parse_head(data: bytes) -> dict[str, Any]:
     HEAD(value)
     require((value[10] == 0) == (value[12] == 0) and value[10] < value[4], "out_of_range")
     require(value[12] > 0 or (value[11] == ZERO_HASH and value[13] == 0), "out_of_range")
-    names = "v member stream epoch rev instance prev root records bytes since ops_root ops_count ops_bytes flags"
+    names = (
+        "v member stream epoch rev instance prev root records bytes since delta_root delta_op_count delta_bytes flags"
+    )
     return {**dict(zip(names.split(), value, strict=True)), "id": sha256(body), "data": data}
 
 
@@ -441,8 +443,9 @@ def op_operations(inputs: VectorInput) -> VectorOutput:
     if "head" in inputs:
         parsed_head = parse_head(unhex(inputs["head"]))
         require(
-            (root, count, size) == (parsed_head["ops_root"], parsed_head["ops_count"], parsed_head["ops_bytes"]),
-            "ops_mismatch",
+            (root, count, size)
+            == (parsed_head["delta_root"], parsed_head["delta_op_count"], parsed_head["delta_bytes"]),
+            "delta_mismatch",
         )
     return {"root": root.hex(), "count": count, "size": size}
 

@@ -74,10 +74,10 @@ NUMERIC_PARAMETERS: dict[str, tuple[int, int, int, int, str]] = {
     "rank_fresh": (10, 0, 100, 0, "number"),
 }
 QUOTAS = {
-    "heads_a_minute": (3000, 6, 6, 60000),
-    "statements_a_minute": (600, 60, 6, 60000),
-    "ops_a_minute": (60000, 1000, 1000, 10**8),
-    "bytes_a_minute": (67108864, 1048576, 1048576, 10**12),
+    "heads_per_minute": (3000, 6, 6, 60000),
+    "statements_per_minute": (600, 60, 6, 60000),
+    "changes_per_minute": (60000, 1000, 1000, 10**8),
+    "bytes_per_minute": (67108864, 1048576, 1048576, 10**12),
     "records": (5000000, 1000, 1000, 10**9),
     "bytes": (2147483648, 1048576, 1048576, 10**13),
 }

@@ -20,7 +20,7 @@ def op_witnessed(inputs: VectorInput) -> VectorOutput:
                 and name != about
                 and record["at_ms"] >= inputs["since_ms"]
             ):
-                marks = record["marks"]
+                marks = record["digests"]
                 marks_by_witness.setdefault(name, set()).update(marks[n : n + 16] for n in range(0, len(marks), 16))
     witnesses = sorted(
         marks_by_witness, key=lambda name: sha256(b"coopnode/witness/v1\0" + unhex(inputs["about"]) + unhex(name))

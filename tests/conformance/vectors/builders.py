@@ -222,9 +222,9 @@ def make_head_row(**changes: Any) -> list[Any]:
         "records": 0,
         "bytes": 0,
         "since": 0,
-        "ops_root": ZERO_HASH,
-        "ops_count": 0,
-        "ops_bytes": 0,
+        "delta_root": ZERO_HASH,
+        "delta_op_count": 0,
+        "delta_bytes": 0,
         "flags": 0,
     }
     return list({**row, **changes}.values())

@@ -102,29 +102,29 @@ def build_trie_vectors() -> list[Vector]:
         "stock": encode([b"a\0", encode({"available": True, "updated_at_ms": 1})]),
     }
     root, count, size = catalog.summarize_deltas(two_collections)
-    good: dict[str, Any] = {"ops_root": root, "ops_count": count, "ops_bytes": size, "since": 1}
+    good: dict[str, Any] = {"delta_root": root, "delta_op_count": count, "delta_bytes": size, "since": 1}
     add_delta("operations", "two collections, one record goes", two_collections, head=make_head(**good).hex())
     add_delta("no operations", "a head without any", {}, "ok")
     add_delta(
         "operations of another head",
         "the root is another",
         two_collections,
-        "ops_mismatch",
-        head=make_head(**{**good, "ops_root": make_bytes("x", 32)}).hex(),
+        "delta_mismatch",
+        head=make_head(**{**good, "delta_root": make_bytes("x", 32)}).hex(),
     )
     add_delta(
         "one too few",
         "the number is another",
         two_collections,
-        "ops_mismatch",
-        head=make_head(**{**good, "ops_count": 4}).hex(),
+        "delta_mismatch",
+        head=make_head(**{**good, "delta_op_count": 4}).hex(),
     )
     add_delta(
         "other bytes",
         "their length is another",
         two_collections,
-        "ops_mismatch",
-        head=make_head(**{**good, "ops_bytes": 1}).hex(),
+        "delta_mismatch",
+        head=make_head(**{**good, "delta_bytes": 1}).hex(),
     )
     add_delta("operations out of order", "b before a", {"listing": encode([b"b", None, b"a", None])}, "not_canonical")
     add_delta("operation twice", "a and a", {"listing": encode([b"a", None, b"a", None])}, "not_canonical")
@@ -407,9 +407,14 @@ def build_head_vectors() -> list[Vector]:
         vectors.append(make_vector(name, description, "head_read", expect, data=make_head(**changes).hex()))
 
     rev = NOW_MS * 1000
-    with_ops: dict[str, Any] = {"since": rev - 1, "ops_root": make_bytes("ops", 32), "ops_count": 3, "ops_bytes": 99}
+    with_delta: dict[str, Any] = {
+        "since": rev - 1,
+        "delta_root": make_bytes("ops", 32),
+        "delta_op_count": 3,
+        "delta_bytes": 99,
+    }
     add_read("head", "of an empty catalog")
-    add_read("with operations", "from an earlier rev", **with_ops)
+    add_read("with operations", "from an earlier rev", **with_delta)
     add_read(
         "greatest numbers",
         "all at their bounds",
@@ -419,8 +424,8 @@ def build_head_vectors() -> list[Vector]:
         records=2**64 - 1,
         bytes=2**64 - 1,
         since=2**64 - 2,
-        ops_count=1000,
-        ops_bytes=2**20,
+        delta_op_count=1000,
+        delta_bytes=2**20,
     )
     add_read("version 2", "a version that is not known", "wrong_version", v=2)
     add_read("version 300", "any other number", "wrong_version", v=300)
@@ -432,13 +437,15 @@ def build_head_vectors() -> list[Vector]:
     add_read("instance of 7 bytes", "8 are needed", "wrong_shape", instance=bytes(7))
     add_read("root as text", "bytes are needed", "wrong_shape", root="0" * 32)
     add_read("flags", "0 until there are some", "out_of_range", flags=1)
-    add_read("1001 operations", "too many", "out_of_range", **{**with_ops, "ops_count": 1001})
-    add_read("operations too large", "above 1 MiB", "out_of_range", **{**with_ops, "ops_bytes": 2**20 + 1})
+    add_read("1001 operations", "too many", "out_of_range", **{**with_delta, "delta_op_count": 1001})
+    add_read("operations too large", "above 1 MiB", "out_of_range", **{**with_delta, "delta_bytes": 2**20 + 1})
     add_read("since without operations", "0 if there are none", "out_of_range", since=5)
-    add_read("root without operations", "zero bytes if there are none", "out_of_range", ops_root=make_bytes("ops", 32))
-    add_read("bytes without operations", "0 if there are none", "out_of_range", ops_bytes=1)
-    add_read("operations since 0", "they name where they begin", "out_of_range", **{**with_ops, "since": 0})
-    add_read("since itself", "an earlier rev", "out_of_range", **{**with_ops, "since": rev})
+    add_read(
+        "root without operations", "zero bytes if there are none", "out_of_range", delta_root=make_bytes("ops", 32)
+    )
+    add_read("bytes without operations", "0 if there are none", "out_of_range", delta_bytes=1)
+    add_read("operations since 0", "they name where they begin", "out_of_range", **{**with_delta, "since": 0})
+    add_read("since itself", "an earlier rev", "out_of_range", **{**with_delta, "since": rev})
     add_read("rev 0", "at least 1", "out_of_range", rev=0)
     raw: list[tuple[str, str, Any, str]] = [
         ("one item less", "exactly fifteen", make_head_row()[:-1], "wrong_shape"),

@@ -486,7 +486,7 @@ def build_parameter_vectors() -> list[Vector]:
         vectors.append(make_vector(name, description, "standing", expect, policy=policy, name=parameter))
 
     numbers = ("fee_bp", "seconders", "attesters", "wait_ms", "late_ms", "dormant_ms", "teller_seats", "reconvene_ms")
-    for name in (*numbers, "settle_ms", "quota_active_heads_a_minute", "quota_applicant_bytes"):
+    for name in (*numbers, "settle_ms", "quota_active_heads_per_minute", "quota_applicant_bytes"):
         add_case(f"{name}, missing", "the default", name)
         add_case(f"{name}, too low", "the lower bound", name, **{name: -1})
         add_case(f"{name}, too high", "the upper bound", name, **{name: 2**53})

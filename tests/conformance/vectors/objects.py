@@ -734,13 +734,13 @@ def build_record_vectors() -> list[Vector]:
         "currency": "EUR",
         "gtin": "4006381333931",
         "language": "de-CH",
-        "minimum": 1,
+        "min_quantity": 1,
         "mpn": "A-1",
         "pack_milli": 1500,
         "image_urls": ["https://anna.example/1.jpg"],
         "images": [make_bytes("image", 32)],
         "price_minor": 450,
-        "price_steps": [[2, 430], [10, 400]],
+        "price_tiers": [[2, 430], [10, 400]],
         "tags": ["vegan"],
         "tax_bp": 700,
         "tax_included": True,
@@ -768,13 +768,13 @@ def build_record_vectors() -> list[Vector]:
         "currency": ["eur", "EURO", "E1R", "ÄÖÜ", 978],
         "gtin": ["4006381333932", "123", "400638133393A", "", 4006381333931],
         "language": ["d", "a" * 36],
-        "minimum": [0, 10**9 + 1],
+        "min_quantity": [0, 10**9 + 1],
         "mpn": [""],
         "pack_milli": [0, 10**15 + 1, "1"],
         "image_urls": [["ftp://x"], [], ["https://x"] * 17, ["https://" + "a" * 493]],
         "images": [[bytes(31)], [bytes(32)] * 17],
         "price_minor": [-1, 10**15 + 1, None],
-        "price_steps": [[], [[1, 5]], [[3, 5], [3, 4]], [[3, 5], [2, 4]], [[2]], [2, 5], [[2, -1]]],
+        "price_tiers": [[], [[1, 5]], [[3, 5], [3, 4]], [[3, 5], [2, 4]], [[2]], [2, 5], [[2, -1]]],
         "tags": [["a"] * 33, [""], []],
         "tax_bp": [10001, -1],
         "tax_included": [1],
@@ -871,7 +871,7 @@ def build_record_vectors() -> list[Vector]:
         "record_value",
     )
     delivery: dict[str, Any] = {
-        "kind": "delivery",
+        "kind": "shipping",
         "name": "Cargo bike",
         "countries": ["CH"],
         "currency": "CHF",
@@ -881,7 +881,7 @@ def build_record_vectors() -> list[Vector]:
         "minimum_minor": 2_000,
         "within_m": 8_000,
     }
-    add_case("delivery", "every field", "policy", b"delivery/bike", delivery)
+    add_case("delivery", "every field", "policy", b"shipping/bike", delivery)
     for field, value in {
         "name": "",
         "countries": ["CHE"],
@@ -896,17 +896,17 @@ def build_record_vectors() -> list[Vector]:
     no_currency = {name: item for name, item in delivery.items() if name != "currency"}
     add_case("delivery without currency", "money needs one", "policy", b"d", no_currency, "record_value")
     carriage: dict[str, Any] = {
-        "kind": "carriage",
+        "kind": "pickup_route",
         "name": "Van",
         "currency": "EUR",
         "fee_minor": 500,
         "per_stop_minor": 100,
         "per_km_minor": 50,
-        "max_g": 400_000,
+        "max_weight_g": 400_000,
         "tax_bp": 1_900,
     }
-    add_case("carriage", "every field of its own", "policy", b"carriage/van", carriage)
-    for field, value in {"per_stop_minor": -1, "per_km_minor": "far", "max_g": 0, "tax_bp": 10_001}.items():
+    add_case("carriage", "every field of its own", "policy", b"pickup-route/van", carriage)
+    for field, value in {"per_stop_minor": -1, "per_km_minor": "far", "max_weight_g": 0, "tax_bp": 10_001}.items():
         add_case(f"carriage, {field}", f"{field} is bad", "policy", b"c", {**carriage, field: value}, "record_value")
     license_policy: dict[str, Any] = {
         "kind": "license",
@@ -938,47 +938,52 @@ def build_record_vectors() -> list[Vector]:
         add_case(f"storefront, {field}", f"{field} is bad", "storefront", b"s", {**theme, field: value}, "record_value")
     section: dict[str, Any] = {
         "name": "Bulbs",
-        "goes": "with",
-        "goods": [[bytes(20), "bulb", 2, "Warm\nlight"]],
-        "of": [bytes(20), "lamp"],
+        "relation": "accessory",
+        "items": [[bytes(20), "bulb", 2, "Warm\nlight"]],
+        "related_listing": [bytes(20), "lamp"],
         "position": 1,
         "text": "Nothing shines without.",
-        "together": True,
+        "is_bundle": True,
     }
     add_case("section", "every field", "section", b"shelf/bulbs", section)
     for field, value in {
         "name": "",
-        "goes": "beside",
-        "goods": [[bytes(20), "bulb", 0, ""]],
-        "of": [bytes(20)],
+        "relation": "beside",
+        "items": [[bytes(20), "bulb", 0, ""]],
+        "related_listing": [bytes(20)],
         "position": -1,
         "text": 1,
-        "together": 1,
+        "is_bundle": 1,
     }.items():
         add_case(f"section, {field}", f"{field} is bad", "section", b"s/b", {**section, field: value}, "record_value")
-    incomplete = {name: item for name, item in section.items() if name != "of"}
-    add_case("section that goes with nothing", "'goes' needs 'of'", "section", b"s/b", incomplete, "record_value")
+    incomplete = {name: item for name, item in section.items() if name != "related_listing"}
+    add_case(
+        "section that goes with nothing",
+        "'relation' needs 'related_listing'",
+        "section",
+        b"s/b",
+        incomplete,
+        "record_value",
+    )
     add_case("storefront without name", "required", "storefront", b"shelf", {"text": "x"}, "record_value")
     add_case("policy", "the kind names the rest", "policy", b"discount", {"kind": "discount", "bp": 500})
     add_case("policy without kind", "required", "policy", b"discount", {"bp": 500}, "record_value")
     rfq: dict[str, Any] = {"title": "Rye", "updated_at_ms": 9, "quantity_milli": 1, "text": "\n", "unit": "TNE"}
     rfq["until_ms"] = 2**53
-    add_case("wanted", "every field", "wanted", b"rye", rfq)
+    add_case("RFQ", "every field", "rfq", b"rye", rfq)
     bad = {"title": "", "updated_at_ms": -1, "quantity_milli": 0, "text": 1, "unit": "t", "until_ms": 2**53 + 1}
     for field, value in bad.items():
-        add_case(f"wanted, {field}", f"{field} is bad", "wanted", b"rye", {**rfq, field: value}, "record_value")
-    add_case("wanted without a date", "required", "wanted", b"rye", {"title": "Rye"}, "record_value")
-    help_request = rfq | {"budget_minor": 0, "currency": "EUR", "kind": "help", "purpose": "\n", "where": "x" * 200}
-    add_case("wanted, help", "every field about a purpose", "wanted", b"rye", help_request)
-    add_case("wanted, an offer of help", "the other kind", "wanted", b"rye", {**help_request, "kind": "offer"})
-    bad = {"budget_minor": -1, "currency": "eur", "kind": "gift", "purpose": 1, "where": "x" * 201}
+        add_case(f"RFQ, {field}", f"{field} is bad", "rfq", b"rye", {**rfq, field: value}, "record_value")
+    add_case("RFQ without a date", "required", "rfq", b"rye", {"title": "Rye"}, "record_value")
+    help_request = rfq | {"budget_minor": 0, "currency": "EUR", "kind": "help", "purpose": "\n", "location": "x" * 200}
+    add_case("RFQ, help", "every field about a purpose", "rfq", b"rye", help_request)
+    add_case("RFQ, an offer of help", "the other kind", "rfq", b"rye", {**help_request, "kind": "offer"})
+    bad = {"budget_minor": -1, "currency": "eur", "kind": "gift", "purpose": 1, "location": "x" * 201}
     for field, value in bad.items():
-        add_case(
-            f"wanted, {field}", f"{field} is bad", "wanted", b"rye", {**help_request, field: value}, "record_value"
-        )
+        add_case(f"RFQ, {field}", f"{field} is bad", "rfq", b"rye", {**help_request, field: value}, "record_value")
     for field in ("budget_minor", "currency"):
         incomplete = {name: item for name, item in help_request.items() if name != field}
-        add_case(f"wanted without {field}", "both or neither", "wanted", b"rye", incomplete, "record_value")
+        add_case(f"RFQ without {field}", "both or neither", "rfq", b"rye", incomplete, "record_value")
     add_case("unknown collection", "kept and passed on", "menu", bytes(range(96)), {"x": 1})
     add_case("unknown collection, no map", "a value is a map", "menu", b"x", 1, "record_value")
     add_case("key of 97 bytes", "too long", "menu", bytes(97), {}, "record_key")

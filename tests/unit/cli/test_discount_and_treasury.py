@@ -25,7 +25,10 @@ def test_discounts_are_added_and_removed(member: NodeCli) -> None:
     output = member.invoke("discount", "list").stdout
     for text in ("now 18.50 EUR", "flour-25, minimum quantity 4, until 2999-12-31", "7.5 %", "members who reciprocate"):
         assert text in output
-    assert [discount["who"] for discount in member.run_json("discount", "list")["discounts"]] == ["members", "mutual"]
+    assert [discount["audience"] for discount in member.run_json("discount", "list")["discounts"]] == [
+        "members",
+        "mutual",
+    ]
     assert member.invoke("discount", "remove", "by the sack").exit_code == 0
     assert "no discount named 'By the sack'" in member.run_failing("discount", "remove", "By the sack")
 

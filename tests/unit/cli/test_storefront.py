@@ -27,7 +27,7 @@ def test_storefront_is_created_filled_and_closed(tmp_path: Path) -> None:
     assert "has no product with SKU 'w2'" in member.run_failing("storefront", "item", "add", *section, "Mill", "w2")
     assert member.invoke("storefront", "section", "set", "mill-lane", "Beside", "--with", "Mill", "A1").exit_code == 0
     sections = member.run_json("storefront", "show", "mill-lane")["sections"]
-    assert [(entry["name"], entry["goes"]) for entry in sections] == [("Beside", "with"), ("For bakers", "")]
+    assert [(entry["name"], entry["goes"]) for entry in sections] == [("Beside", "accessory"), ("For bakers", "")]
     assert "For bakers" in member.invoke("storefront", "show", "mill-lane").stdout
     assert member.invoke("storefront", "item", "remove", *section, "Mill", "A1").exit_code == 0
     assert member.invoke("storefront", "section", "remove", *section).exit_code == 0

@@ -128,13 +128,13 @@ def test_head_over_max_ops_has_no_deltas(trio: InMemoryCoop) -> None:
     trio.publish_listings("anna", {f"sku-{number}": "title" for number in range(MAX_DELTA_OPS)})
     head = trio["anna"].own_head
     assert head is not None
-    assert (head.ops_count, head.record_count) == (MAX_DELTA_OPS, MAX_DELTA_OPS + 2)
+    assert (head.delta_op_count, head.record_count) == (MAX_DELTA_OPS, MAX_DELTA_OPS + 2)
     assert head.since_rev > 0
     assert head.prev != ZERO_HASH
     trio.publish_listings("anna", {f"sku-{number}": "other" for number in range(MAX_DELTA_OPS + 1)})
     head = trio["anna"].own_head
     assert head is not None
-    assert (head.ops_count, head.since_rev, head.record_count) == (0, 0, MAX_DELTA_OPS + 3)
+    assert (head.delta_op_count, head.since_rev, head.record_count) == (0, 0, MAX_DELTA_OPS + 3)
     assert trio["bert"].get_titles(trio["anna"]) == trio["anna"].get_titles()
 
 

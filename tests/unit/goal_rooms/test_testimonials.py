@@ -192,9 +192,9 @@ def test_invalid_testimonial_records_are_ignored(room_env: RoomEnvironment) -> N
     rows = [
         make_testimonial_record(good, b"0" * 16),
         make_testimonial_record(forged),
-        (TESTIMONIAL, key, records.encode_record(TESTIMONIAL, key, {"said": altered})),
+        (TESTIMONIAL, key, records.encode_record(TESTIMONIAL, key, {"signed": altered})),
         make_testimonial_record(of_heat),
-        (TESTIMONIAL, b"1" * 16, records.encode_record(TESTIMONIAL, b"1" * 16, {"said": bytes(65)})),
+        (TESTIMONIAL, b"1" * 16, records.encode_record(TESTIMONIAL, b"1" * 16, {"signed": bytes(65)})),
     ]
     publish_raw_records(net, "solar", *rows)
     assert read_testimonials(net, "heat", "solar") == []

@@ -37,5 +37,5 @@ def make_testimonial_record(testimonial: SignedTestimonial, key: bytes = b"") ->
     return (
         TESTIMONIAL,
         key or testimonial.key,
-        records.encode_record(TESTIMONIAL, key or testimonial.key, {"said": testimonial.signed.to_bytes()}),
+        records.encode_record(TESTIMONIAL, key or testimonial.key, {"signed": testimonial.signed.to_bytes()}),
     )

@@ -53,7 +53,7 @@ from tests.support.network import (
 
 HEAD, STATEMENT = ItemKind.HEAD, ItemKind.STATEMENT
 START_US = BEGIN_US + 60 * MINUTE_US
-LOW_QUOTAS = {"quota_active_heads_a_minute": 60, "quota_active_statements_a_minute": 60}
+LOW_QUOTAS = {"quota_active_heads_per_minute": 60, "quota_active_statements_per_minute": 60}
 """One per second, with bursts of 10 heads or 60 statements."""
 
 
@@ -249,12 +249,16 @@ async def test_malformed_head_reaches_ingest_and_is_counted(harness: ThrottleHar
 async def test_operation_and_byte_quotas_are_enforced(
     net: InMemoryCoop, low_quotas: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    policy = {"quota_active_ops_a_minute": 1_000, "quota_active_bytes": 2**20, "quota_active_bytes_a_minute": 2**20}
+    policy = {
+        "quota_active_changes_per_minute": 1_000,
+        "quota_active_bytes": 2**20,
+        "quota_active_bytes_per_minute": 2**20,
+    }
     set_initial_policy(monkeypatch, policy)
     net.create_coop("anna", "bert", "cora")
     net.clock.now_us = START_US
     harness = ThrottleHarness(net)
-    ops: dict[str, Any] = {"since_rev": 1, "ops_root": bytes([1]) * 32, "ops_count": 600, "ops_bytes": 100}
+    ops: dict[str, Any] = {"since_rev": 1, "delta_root": bytes([1]) * 32, "delta_op_count": 600, "delta_bytes": 100}
     await harness.receive_heads(make_head(net["bert"], 1, **ops), connection=FakeConnection())
     await harness.receive_heads(make_head(net["bert"], 2, **ops), connection=FakeConnection())
     assert len(harness.relayed) == 1
@@ -275,7 +279,7 @@ async def test_skipped_heads_are_charged_for_full_state_sync(
 ) -> None:
     """Otherwise one operation per second could make peers refetch a million records each time."""
     bert, connection = harness.net["bert"], FakeConnection()
-    ops: dict[str, Any] = {"since_rev": 1, "ops_root": bytes([1]) * 32, "ops_count": 1, "ops_bytes": 100}
+    ops: dict[str, Any] = {"since_rev": 1, "delta_root": bytes([1]) * 32, "delta_op_count": 1, "delta_bytes": 100}
     for second in range(5):
         for number in range(100):
             await harness.receive_heads(
@@ -485,7 +489,7 @@ def test_own_over_quota_edits_are_batched_into_one_head(net: InMemoryCoop, low_q
 
 
 def test_status_explains_edits_waiting_for_operation_quota(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
-    set_initial_policy(monkeypatch, {"quota_active_ops_a_minute": 1_000})
+    set_initial_policy(monkeypatch, {"quota_active_changes_per_minute": 1_000})
     net.create_coop("anna")
     net.clock.now_us = START_US
     for batch in range(2):

@@ -406,7 +406,7 @@ async def test_forged_deltas_are_blamed_on_the_peer(node_and_peer: tuple[LiveNod
         await wait_until(lambda: get_stored_root(anna, core) == first.root, "for the first state")
         await peer.send(PushMessage([new.signed.to_bytes()], [], []))
         await wait_until(lambda: peer.closed is not None, "for the disconnect")
-        assert peer.bye_reason == "ops_mismatch"
+        assert peer.bye_reason == "delta_mismatch"
     stream_state = anna.get_stream_state(core.publisher.stream)
     assert stream_state is not None
     assert (stream_state.root, stream_state.desync) == (first.root, None)

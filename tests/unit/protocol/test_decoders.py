@@ -78,7 +78,7 @@ CHUNK_SUMMARY = CATALOG.summary("listing", "3")
 def decode_and_verify_deltas(data: bytes) -> Any:
     decoded = chunks.decode_delta({"listing": data})
     if chunks.summarize_delta({"listing": data}) != DELTA_SUMMARY:
-        raise ProtocolError(RejectionReason.OPS_MISMATCH, "the deltas do not match the head")
+        raise ProtocolError(RejectionReason.DELTA_MISMATCH, "the deltas do not match the head")
     return decoded
 
 

@@ -296,7 +296,7 @@ TRIGGERS: dict[RejectionReason, Callable[[], object]] = {
 NODE_ONLY_REASONS = {
     *(
         RejectionReason.QUOTA,
-        RejectionReason.OPS_MISMATCH,
+        RejectionReason.DELTA_MISMATCH,
         RejectionReason.TOO_MANY,
         RejectionReason.FORGED,
         RejectionReason.BEING_COUNTED,

@@ -16,7 +16,7 @@ from tests.unit.p2p.messaging.fake_transport import FakeTransport
 OIL = {
     "title": "Olive oil, 12 bottles",
     "price_minor": 6_500,
-    "price_steps": [[2, 6_100]],
+    "price_tiers": [[2, 6_100]],
     "currency": "EUR",
     "tax_bp": 700,
 }

@@ -56,7 +56,7 @@ VALID_ARGUMENTS: dict[str, dict[str, Any]] = {
     "shipping.set": {"way": "parcel", "data": {"fee_minor": 1, "currency": "EUR"}},
     "discount.list": {},
     "discount.remove": {"name": "a"},
-    "discount.set": {"name": "a", "members": [], "skus": ["a"], "on_steps": False, "percent": "5", "until": ""},
+    "discount.set": {"name": "a", "members": [], "skus": ["a"], "applies_to_tiers": False, "percent": "5", "until": ""},
     "outbox.list": {},
     "order.buy": {
         "member": "anna",

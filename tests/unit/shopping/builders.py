@@ -49,7 +49,7 @@ MILL = [
     *product_records("w1", "Wheat flour, 1 kg", 160, category=FLOUR, unit="KGM", pack_milli=1_000),
     *product_records("w25", "Wheat flour, 25 kg", 2_500, category=FLOUR, unit="KGM", pack_milli=25_000),
     *product_records("rye", "Rye flour, 1 kg", 180, 0, category=FLOUR, unit="KGM", pack_milli=1_000),
-    *product_records("rolls", "Bread roll", 45, category=["Food", "Bread"], minimum=5),
+    *product_records("rolls", "Bread roll", 45, category=["Food", "Bread"], min_quantity=5),
     *product_records("potato", "Potatoes", 120, 7, category=["Food", "Vegetables"], unit="KGM"),
 ]
 HARDWARE = [
@@ -59,7 +59,7 @@ HARDWARE = [
 ]
 CORNER = [
     *product_records("f", "Flour, wheat, 500 g", 85, gtin="2010000000014", category=FLOUR),
-    *product_records("tin", "Peeled tomatoes", 99, price_steps=[[6, 89], [12, 79]], category=["Food", "Tins"]),
+    *product_records("tin", "Peeled tomatoes", 99, price_tiers=[[6, 89], [12, 79]], category=["Food", "Tins"]),
 ]
 
 

@@ -67,7 +67,7 @@ KILO, PIECES = RequiredAmount(1_000, BaseUnit.KILOGRAM), RequiredAmount(60, Base
         (RequiredAmount(500, unit="XST"), make_listing("Copy paper", unit="XST", pack_milli=250_000), 250, 2),
         (RequiredAmount(500, unit="XST"), make_listing("Copy paper"), 500, 1),
         (RequiredAmount(10, unit="XST"), make_listing("Sandpaper"), 1, 10),
-        (RequiredAmount(2), make_listing("Bread roll", minimum=5), 1, 5),
+        (RequiredAmount(2), make_listing("Bread roll", min_quantity=5), 1, 5),
     ],
 )
 def test_pack_count_covers_demand(demand: RequiredAmount, product: dict[str, Any], pack_size: int, needed: int) -> None:
@@ -99,7 +99,7 @@ def test_source_of_pack_size_is_reported() -> None:
 
 
 def test_price_tiers_apply_to_cost() -> None:
-    pack = packs.build_pack_option(make_listing("Tin", price_steps=[[6, 180], [12, 150]]), RequiredAmount(1))
+    pack = packs.build_pack_option(make_listing("Tin", price_tiers=[[6, 180], [12, 150]]), RequiredAmount(1))
     assert pack is not None
     assert [pack.get_cost_minor(count) for count in (1, 5, 6, 12)] == [200, 1_000, 1_080, 1_800]
 

@@ -25,7 +25,7 @@ from tests.unit.shopping.builders import ShoppingScenario
 
 FRIDAY = datetime(2027, 3, 12, 19, 0)  # noqa: DTZ001 - (local time)
 HOME = SearchLocation(470_050_000, 83_050_000)
-PARCEL = ShippingTerms(b"delivery/parcel", "parcel", 500, "EUR")
+PARCEL = ShippingTerms(b"shipping/parcel", "parcel", 500, "EUR")
 
 
 @pytest.fixture(scope="module")

@@ -11,7 +11,7 @@ from coopnode.catalog.shipping_terms import ShippingTerms
 
 
 def make_method(**fields: Any) -> ShippingTerms:
-    return ShippingTerms(b"delivery/parcel", "parcel", 500, "EUR", **fields)
+    return ShippingTerms(b"shipping/parcel", "parcel", 500, "EUR", **fields)
 
 
 @pytest.mark.parametrize(
@@ -33,7 +33,7 @@ def test_method_serves_only_its_delivery_area(
     assert method.can_ship_to(distance_m, country, own_country) is reached
 
 
-@pytest.mark.parametrize("value", [{"kind": "discount"}, {"kind": "delivery", "name": "parcel"}])
+@pytest.mark.parametrize("value", [{"kind": "discount"}, {"kind": "shipping", "name": "parcel"}])
 def test_policy_without_fee_is_not_a_shipping_method(value: dict[str, Any]) -> None:
     assert shipping_terms.parse_shipping_terms(b"x", value) is None
 

@@ -35,7 +35,7 @@ ALL_LISTING_FIELDS = {
     "mpn": "F-1",
     "unit": "KGM",
     "pack_milli": 500,
-    "minimum": 2,
+    "min_quantity": 2,
     "weight_g": 500,
     "language": "en",
     "tags": ["steel"],

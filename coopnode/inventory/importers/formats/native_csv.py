@@ -76,7 +76,7 @@ ALIASES: dict[str, tuple[str, ...]] = {
         "prix de vente",
     ),
     "currency": ("währung", "waehrung", "devise"),
-    "price_steps": ("quantity prices", "staffelpreise"),
+    "price_tiers": ("quantity prices", "staffelpreise"),
     "unit": ("einheit", "mengeneinheit", "unité"),
     "pack": ("pack size", "packung", "packungsgröße", "gebinde", "inhalt", "contenance", "conditionnement"),
     "brand": ("manufacturer", "marke", "hersteller", "marque", "fabricant"),
@@ -103,7 +103,14 @@ ALIASES: dict[str, tuple[str, ...]] = {
     ),
     "tax_included": ("price includes tax", "inkl. mwst", "inkl. mwst."),
     "weight_g": ("weight (g)", "gewicht_g", "gewicht (g)", "poids (g)"),
-    "minimum": ("minimum order", "mindestmenge", "mindestbestellmenge", "quantité minimale", "commande minimale"),
+    "min_quantity": (
+        "minimum",
+        "minimum order",
+        "mindestmenge",
+        "mindestbestellmenge",
+        "quantité minimale",
+        "commande minimale",
+    ),
     "language": ("sprache", "langue"),
     "url": ("link", "webseite", "lien"),
     "image_urls": ("pictures", "picture", "image", "images", "bild", "bilder", "bild-url", "photo", "photos"),
@@ -279,10 +286,10 @@ class _RowParser:
             listing["price_minor"] = self._parse_cell_cached(
                 "price", price, lambda cell: parse_price(cell, currency, decimal=self._decimal), currency
             )
-            tiers = self._get_cell(row, "price_steps")
+            tiers = self._get_cell(row, "price_tiers")
             if tiers:
-                listing["price_steps"] = self._parse_cell(
-                    "price_steps", tiers, lambda cell: self._parse_price_tiers(cell, currency)
+                listing["price_tiers"] = self._parse_cell(
+                    "price_tiers", tiers, lambda cell: self._parse_price_tiers(cell, currency)
                 )
         attributes = self._parse_cell("attributes", self._get_cell(row, "attributes"), _parse_attributes)
         attributes |= {name: row.get(column) for name, column in self._attributes if row.get(column)}
@@ -297,7 +304,7 @@ class _RowParser:
             "pack": lambda cell: parse_quantity(cell, decimal=decimal),
             "tax_percent": lambda cell: fields.parse_tax_bp(cell, decimal=decimal, allow_fraction=not is_percent),
             "weight_g": lambda cell: fields.parse_integer(cell, decimal=decimal),
-            "minimum": lambda cell: fields.parse_integer(cell, decimal=decimal),
+            "min_quantity": lambda cell: fields.parse_integer(cell, decimal=decimal),
         }
 
     def _parse_price_tiers(self, cell: str, currency: str) -> list[list[int]]:

@@ -230,7 +230,7 @@ class _ProductRow:
     def _parse_minimum(self) -> dict[str, int]:
         cell = self.get("minimal quantity")
         number = fields.parse_integer(cell) if cell else 0
-        return {"minimum": number} if number > 1 else {}
+        return {"min_quantity": number} if number > 1 else {}
 
     def _parse_barcode(self) -> dict[str, Any]:
         barcode_fields: dict[str, Any] = {}

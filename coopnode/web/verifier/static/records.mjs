@@ -66,13 +66,13 @@ const RECORD_SCHEMAS = {
       currency: validateCurrency,
       gtin: validateGtin,
       language: text(2, 35),
-      minimum: integer(1, 10 ** 9),
+      min_quantity: integer(1, 10 ** 9),
       mpn: text(1, 100),
       pack_milli: integer(1, MAX_AMOUNT),
       image_urls: array(1, 16, validateUrl),
       images: array(1, 16, binary(32)),
       price_minor: integer(0, MAX_AMOUNT),
-      price_steps: validatePriceTiers,
+      price_tiers: validatePriceTiers,
       tags: array(1, 32, text(1, 100)),
       tax_bp: integer(0, 10000),
       tax_included: boolean,
@@ -83,7 +83,7 @@ const RECORD_SCHEMAS = {
       weight_g: integer(0, 10 ** 9),
     },
     crossCheck: (fields) =>
-      "price_minor" in fields === "currency" in fields && (!("price_steps" in fields) || "price_minor" in fields),
+      "price_minor" in fields === "currency" in fields && (!("price_tiers" in fields) || "price_minor" in fields),
   },
   stock: {
     required: { updated_at_ms: integer(0, MAX_MS) },
@@ -111,14 +111,14 @@ const RECORD_SCHEMAS = {
   section: {
     required: { name: text(1, 120) },
     optional: {
-      goes: keyword("with", "instead"),
-      goods: array(1, 64, tupleOf(validateMember, validateSku, integer(1, 10 ** 9), multilineText(0, 500))),
-      of: tupleOf(validateMember, validateSku),
+      relation: keyword("accessory", "alternative"),
+      items: array(1, 64, tupleOf(validateMember, validateSku, integer(1, 10 ** 9), multilineText(0, 500))),
+      related_listing: tupleOf(validateMember, validateSku),
       position: integer(0, 10 ** 6),
       text: multilineText(0, 8000),
-      together: boolean,
+      is_bundle: boolean,
     },
-    crossCheck: (fields) => "goes" in fields === "of" in fields,
+    crossCheck: (fields) => "relation" in fields === "related_listing" in fields,
   },
   policy: {
     required: { kind: text(1, 40) },
@@ -132,7 +132,7 @@ const RECORD_SCHEMAS = {
       free_from_minor: integer(0, MAX_AMOUNT),
       members: array(1, 256, validateMember),
       minimum_minor: integer(0, MAX_AMOUNT),
-      max_g: integer(1, 10 ** 9),
+      max_weight_g: integer(1, 10 ** 9),
       name: text(1, 120),
       per_km_minor: integer(0, MAX_AMOUNT),
       per_stop_minor: integer(0, MAX_AMOUNT),
@@ -144,7 +144,7 @@ const RECORD_SCHEMAS = {
     },
     crossCheck: (fields) => "currency" in fields || !MONEY_FIELDS.some((name) => name in fields),
   },
-  wanted: {
+  rfq: {
     required: { title: text(1, 500), updated_at_ms: integer(0, MAX_MS) },
     optional: {
       budget_minor: integer(0, MAX_AMOUNT),
@@ -155,7 +155,7 @@ const RECORD_SCHEMAS = {
       text: multilineText(0, 8000),
       unit: matching(/^[A-Z0-9]{2,3}$/),
       until_ms: integer(0, MAX_MS),
-      where: text(1, 200),
+      location: text(1, 200),
     },
     crossCheck: (fields) => "budget_minor" in fields === "currency" in fields,
   },

@@ -46,7 +46,7 @@ LISTINGS = st.fixed_dictionaries(
         "attributes": st.dictionaries(single_line_text(10), single_line_text(10), min_size=1, max_size=4),
         "unit": st.sampled_from(["C62", "KGM", "ST", "EA", "GR", "XPK", "SET"]),
         "pack_milli": st.integers(1, 10**9),
-        "minimum": st.integers(1, 10**6),
+        "min_quantity": st.integers(1, 10**6),
         "weight_g": st.integers(0, 10**6),
         "tax_bp": st.integers(0, 10_000),
         "tax_included": st.booleans(),
@@ -85,7 +85,7 @@ def product_lists(draw: st.DrawFn) -> list[ImportedListing]:
         if price is not None:
             listing |= {"currency": price[0], "price_minor": price[1]}
             if price[2]:
-                listing["price_steps"] = [list(step) for step in sorted(price[2].items())]
+                listing["price_tiers"] = [list(step) for step in sorted(price[2].items())]
         products.append(ImportedListing(sku, listing, draw(STOCKS)))
     for item in products:
         item.encode_records(0)  # Only valid listings are ever exported.

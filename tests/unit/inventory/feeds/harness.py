@@ -57,7 +57,7 @@ class FeedHarness:
 
     async def run_action(self, action: Callable[[Transaction], tuple[T, PostCommit]]) -> T:
         result, post_commit = self.context.write(action)
-        self.published += [head.head.ops_count for head in post_commit.published]
+        self.published += [head.head.delta_op_count for head in post_commit.published]
         return result
 
     def execute(self, operation: Callable[..., tuple[Any, PostCommit]], **arguments: Any) -> Any:

@@ -47,7 +47,7 @@ class ImportingMember:
             import_operations.begin_import(tables, self.context)
             import_operations.add_import_rows(tables, self.context, rows=[row for group in rows for row in group])
             response, news = import_operations.finish_import(tables, self.context)
-            return response, sum(published.head.ops_count for published in news.published)
+            return response, sum(published.head.delta_op_count for published in news.published)
 
         return self.context.write(run)
 

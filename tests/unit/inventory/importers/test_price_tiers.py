@@ -22,7 +22,7 @@ def build_tiers(*prices: tuple[int, str], currency: str = "EUR", **numbers: int)
         (build_tiers((1, "4.20")), {"price_minor": 420}),
         (
             build_tiers((1, "4.20"), (10, "4"), (100, "3.9")),
-            {"price_minor": 420, "price_steps": [[10, 400], [100, 390]]},
+            {"price_minor": 420, "price_tiers": [[10, 400], [100, 390]]},
         ),
         (build_tiers((1, "4.20"), (1, "4.50")), {"price_minor": 420}),
         (build_tiers((1, "420"), currency="JPY"), {"price_minor": 420, "currency": "JPY"}),
@@ -31,12 +31,12 @@ def build_tiers(*prices: tuple[int, str], currency: str = "EUR", **numbers: int)
         (build_tiers((1, "0.0129")), {"price_minor": 129, "pack_milli": 100_000}),
         (
             build_tiers((1, "12"), content_quantity=6, min_quantity=2),
-            {"price_minor": 1200, "pack_milli": 6_000, "minimum": 2},
+            {"price_minor": 1200, "pack_milli": 6_000, "min_quantity": 2},
         ),
-        (build_tiers((5, "12")), {"price_minor": 1200, "minimum": 5}),
+        (build_tiers((5, "12")), {"price_minor": 1200, "min_quantity": 5}),
         (
             build_tiers((1, "0.125"), (1000, "0.1"), min_quantity=15),
-            {"price_minor": 125, "price_steps": [[100, 100]], "minimum": 2, "pack_milli": 10_000},
+            {"price_minor": 125, "price_tiers": [[100, 100]], "min_quantity": 2, "pack_milli": 10_000},
         ),
     ],
 )

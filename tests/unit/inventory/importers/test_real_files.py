@@ -38,7 +38,7 @@ def test_bmecat_sample() -> None:
                 "pack_milli": 6_000,
                 "price_minor": 149950,
                 "currency": "EUR",
-                "price_steps": [[100, 130090]],
+                "price_tiers": [[100, 130090]],
                 "tax_bp": 1900,
                 "tax_included": False,
                 "image_urls": ["https://example.com/images/55-K-31.jpg"],

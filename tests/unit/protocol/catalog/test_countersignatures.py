@@ -107,7 +107,7 @@ def test_long_list_is_split_into_parts() -> None:
 )
 def test_list_with_malformed_key_is_rejected(key: bytes) -> None:
     with raises_rejection(RejectionReason.RECORD_KEY):
-        countersignatures.decode_witness_list(key, encode({"at_ms": 1, "marks": b""}))
+        countersignatures.decode_witness_list(key, encode({"at_ms": 1, "digests": b""}))
 
 
 def test_list_with_malformed_value_is_rejected() -> None:

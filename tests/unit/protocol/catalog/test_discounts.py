@@ -16,14 +16,14 @@ ANNA = b"a" * 20
 LISTING: dict[str, Any] = {
     "price_minor": 1_000,
     "currency": "EUR",
-    "price_steps": [[10, 900]],
+    "price_tiers": [[10, 900]],
     "category": ["Food", "Bread"],
     "tags": ["organic"],
 }
 
 
 def make_rule(**changes: Any) -> dict[str, Any]:
-    return {"name": "members", "who": "members", "off_bp": 1_000, **changes}
+    return {"name": "members", "audience": "members", "discount_bp": 1_000, **changes}
 
 
 def compute_price(*rules: dict[str, Any], quantity: int = 1, gives_bp: int = 0, now_ms: int = 5) -> DiscountedPrice:
@@ -32,13 +32,13 @@ def compute_price(*rules: dict[str, Any], quantity: int = 1, gives_bp: int = 0, 
 
 
 @pytest.mark.parametrize(
-    ("changes", "each_minor"),
+    ("changes", "unit_price_minor"),
     [
         ({}, 900),
-        ({"who": "criterion", "criterion": "local"}, 900),
-        ({"who": "criterion", "criterion": "far"}, 1_000),
-        ({"who": "named", "members": [ANNA]}, 900),
-        ({"who": "named", "members": [b"b" * 20]}, 1_000),
+        ({"audience": "criterion", "criterion": "local"}, 900),
+        ({"audience": "criterion", "criterion": "far"}, 1_000),
+        ({"audience": "named", "members": [ANNA]}, 900),
+        ({"audience": "named", "members": [b"b" * 20]}, 1_000),
         ({"category": ["Food"]}, 900),
         ({"category": ["Food", "Bread", "Rye"]}, 1_000),
         ({"category": ["Tools"]}, 1_000),
@@ -46,47 +46,51 @@ def compute_price(*rules: dict[str, Any], quantity: int = 1, gives_bp: int = 0, 
         ({"tag": "new"}, 1_000),
         ({"skus": ["roll", "loaf"]}, 900),
         ({"skus": ["roll"]}, 1_000),
-        ({"from_packs": 2}, 1_000),
+        ({"min_quantity": 2}, 1_000),
         ({"until_ms": 5}, 900),
         ({"until_ms": 4}, 1_000),
-        ({"off_bp": 10_000}, 0),
+        ({"discount_bp": 10_000}, 0),
     ],
 )
-def test_rule_applies_only_if_all_conditions_match(changes: dict[str, Any], each_minor: int) -> None:
-    assert compute_price(make_rule(**changes)) == DiscountedPrice(each_minor, "members" if each_minor < 1_000 else "")
+def test_rule_applies_only_if_all_conditions_match(changes: dict[str, Any], unit_price_minor: int) -> None:
+    assert compute_price(make_rule(**changes)) == DiscountedPrice(
+        unit_price_minor, "members" if unit_price_minor < 1_000 else ""
+    )
 
 
 def test_fixed_price_applies_if_lower_and_in_same_currency() -> None:
-    fixed = {"name": "loaf", "who": "members", "each_minor": 700, "currency": "EUR"}
+    fixed = {"name": "loaf", "audience": "members", "unit_price_minor": 700, "currency": "EUR"}
     assert compute_price(fixed) == DiscountedPrice(700, "loaf")
     assert compute_price({**fixed, "currency": "CHF"}) == DiscountedPrice(1_000)
-    assert compute_price({**fixed, "each_minor": 1_200}) == DiscountedPrice(1_000)
+    assert compute_price({**fixed, "unit_price_minor": 1_200}) == DiscountedPrice(1_000)
 
 
 def test_percentage_stacks_on_price_tiers_only_if_enabled() -> None:
-    assert compute_price(make_rule(off_bp=500), quantity=10) == DiscountedPrice(900)
-    assert compute_price(make_rule(off_bp=1_500), quantity=10) == DiscountedPrice(850, "members")
-    assert compute_price(make_rule(off_bp=500, on_steps=True), quantity=10) == DiscountedPrice(855, "members")
+    assert compute_price(make_rule(discount_bp=500), quantity=10) == DiscountedPrice(900)
+    assert compute_price(make_rule(discount_bp=1_500), quantity=10) == DiscountedPrice(850, "members")
+    assert compute_price(make_rule(discount_bp=500, applies_to_tiers=True), quantity=10) == DiscountedPrice(
+        855, "members"
+    )
 
 
 def test_mutual_discount_is_capped_by_what_the_buyer_grants() -> None:
-    mutual = make_rule(who="mutual")
+    mutual = make_rule(audience="mutual")
     assert compute_price(mutual) == DiscountedPrice(1_000)
     assert compute_price(mutual, gives_bp=300) == DiscountedPrice(970, "members")
     assert compute_price(mutual, gives_bp=5_000) == DiscountedPrice(900, "members")
     assert compute_price(
-        {"name": "a", "who": "mutual", "each_minor": 1, "currency": "EUR"}, gives_bp=5_000
+        {"name": "a", "audience": "mutual", "unit_price_minor": 1, "currency": "EUR"}, gives_bp=5_000
     ) == DiscountedPrice(1_000)
 
 
 @pytest.mark.parametrize(
     ("rules", "gives_bp"),
     [
-        ([make_rule(who="mutual"), make_rule(off_bp=200)], 1_000),
-        ([make_rule(who="named", members=[b"b" * 20])], 0),
+        ([make_rule(audience="mutual"), make_rule(discount_bp=200)], 1_000),
+        ([make_rule(audience="named", members=[b"b" * 20])], 0),
         ([make_rule(until_ms=4)], 0),
         ([make_rule(until_ms=5)], 1_000),
-        ([make_rule(from_packs=1_000)], 0),
+        ([make_rule(min_quantity=1_000)], 0),
         ([make_rule(skus=["old hat"])], 0),
         ([make_rule(tag="new")], 0),
         ([make_rule(category=["Tools"])], 0),
@@ -100,10 +104,10 @@ rule_lists = st.lists(
     st.builds(
         make_rule,
         name=st.sampled_from("abc"),
-        who=st.sampled_from(["members", "mutual"]),
-        off_bp=st.integers(1, 10_000),
-        on_steps=st.booleans(),
-        from_packs=st.integers(1, 12),
+        audience=st.sampled_from(["members", "mutual"]),
+        discount_bp=st.integers(1, 10_000),
+        applies_to_tiers=st.booleans(),
+        min_quantity=st.integers(1, 12),
     ),
     max_size=5,
 )

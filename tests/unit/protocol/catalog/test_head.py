@@ -40,9 +40,9 @@ def encode_head_body(**changes: Any) -> bytes:
         "records": 0,
         "bytes": 0,
         "since_rev": 0,
-        "ops_root": bytes(32),
-        "ops_count": 0,
-        "ops_bytes": 0,
+        "delta_root": bytes(32),
+        "delta_op_count": 0,
+        "delta_bytes": 0,
         "flags": 0,
         **changes,
     }
@@ -78,13 +78,13 @@ def test_head_round_trips() -> None:
         ({"rev": -1}, RejectionReason.OUT_OF_RANGE),
         ({"rev": 0}, RejectionReason.OUT_OF_RANGE),
         ({"flags": 1}, RejectionReason.OUT_OF_RANGE),
-        ({"ops_count": 1001, "since_rev": 1}, RejectionReason.OUT_OF_RANGE),
-        ({"ops_bytes": 2**20 + 1}, RejectionReason.OUT_OF_RANGE),
-        ({"ops_count": 1}, RejectionReason.OUT_OF_RANGE),
+        ({"delta_op_count": 1001, "since_rev": 1}, RejectionReason.OUT_OF_RANGE),
+        ({"delta_bytes": 2**20 + 1}, RejectionReason.OUT_OF_RANGE),
+        ({"delta_op_count": 1}, RejectionReason.OUT_OF_RANGE),
         ({"since_rev": 1}, RejectionReason.OUT_OF_RANGE),
-        ({"since_rev": 9, "ops_count": 1}, RejectionReason.OUT_OF_RANGE),
-        ({"ops_root": b"\1" * 32}, RejectionReason.OUT_OF_RANGE),
-        ({"ops_bytes": 1}, RejectionReason.OUT_OF_RANGE),
+        ({"since_rev": 9, "delta_op_count": 1}, RejectionReason.OUT_OF_RANGE),
+        ({"delta_root": b"\1" * 32}, RejectionReason.OUT_OF_RANGE),
+        ({"delta_bytes": 1}, RejectionReason.OUT_OF_RANGE),
         ({"extra": 0}, RejectionReason.WRONG_SHAPE),
     ],
 )
@@ -93,7 +93,9 @@ def test_invalid_head_is_rejected(changes: dict[str, Any], reason: RejectionReas
         sign_and_decode(encode_head_body(**changes))
 
 
-@pytest.mark.parametrize("changes", [{}, {"since_rev": 8, "ops_count": 1000, "ops_bytes": 2**20}, {"stream": 15}])
+@pytest.mark.parametrize(
+    "changes", [{}, {"since_rev": 8, "delta_op_count": 1000, "delta_bytes": 2**20}, {"stream": 15}]
+)
 def test_heads_at_the_limits_are_accepted(changes: dict[str, Any]) -> None:
     assert sign_and_decode(encode_head_body(**changes)).version.rev == 9
 

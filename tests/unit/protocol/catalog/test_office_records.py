@@ -84,7 +84,7 @@ def test_concurrent_records_are_ordered_deterministically(records: list[OfficeRe
     [
         (None, False),
         ({}, True),
-        ({"gone": True}, False),
+        ({"withdrawn": True}, False),
         ({"until_ms": 5}, True),
         ({"until_ms": 4}, False),
         ({"category": ["Food"], "skus": ["loaf"]}, True),

@@ -115,7 +115,7 @@ def test_rate_change_applies_immediately() -> None:
 
 def test_policy_values_are_clamped_to_bounds() -> None:
     assert get_quota({}, QuotaTier.ACTIVE) == ACTIVE_QUOTA
-    assert get_quota_parameter_name(QuotaTier.ACTIVE, "heads_a_minute") == "quota_active_heads_a_minute"
+    assert get_quota_parameter_name(QuotaTier.ACTIVE, "heads_per_minute") == "quota_active_heads_per_minute"
     names = [spec.name for spec in fields(AuthorQuota)]
     assert set(names) == set(QUOTA_BOUNDS)
     for name in names:
@@ -146,13 +146,13 @@ def test_members_are_active_tier_and_others_are_applicants() -> None:
 
 def test_default_quota_allows_performance_targets() -> None:
     """Targets: 20 members, 200 heads/s in total or 50 commits/s from a single member, and a million listings."""
-    assert 20 * ACTIVE_QUOTA.heads_a_minute >= 200 * 60
-    assert ACTIVE_QUOTA.heads_a_minute >= 50 * 60
-    distributor = make_head(record_count=2_000_000, record_bytes=700_000_000, ops_count=0)
+    assert 20 * ACTIVE_QUOTA.heads_per_minute >= 200 * 60
+    assert ACTIVE_QUOTA.heads_per_minute >= 50 * 60
+    distributor = make_head(record_count=2_000_000, record_bytes=700_000_000, delta_op_count=0)
     assert ACTIVE_QUOTA.allows_head(distributor)
     account = AuthorRateLimiter(ACTIVE_QUOTA, 0)
     assert account.try_consume(0, get_head_cost(distributor)) == 0
-    assert account.try_consume(0, get_head_cost(make_head(ops_count=1_000, ops_bytes=300_000))) == 0, (
+    assert account.try_consume(0, get_head_cost(make_head(delta_op_count=1_000, delta_bytes=300_000))) == 0, (
         "the next head passes immediately"
     )
     assert account.try_consume(0, get_head_cost(distributor)) == 0, "a full republish passes too"
@@ -160,19 +160,19 @@ def test_default_quota_allows_performance_targets() -> None:
 
 def test_member_at_100_times_quota_is_throttled_to_quota() -> None:
     account, passed = AuthorRateLimiter(ACTIVE_QUOTA, 0), 0
-    attempts = 100 * ACTIVE_QUOTA.heads_a_minute
+    attempts = 100 * ACTIVE_QUOTA.heads_per_minute
     for number in range(attempts):
         passed += account.try_consume(number * MINUTE_MS // attempts, QuotaCost(heads=1)) == 0
-    burst = ACTIVE_QUOTA.heads_a_minute * HEADS_BURST_MS // MINUTE_MS
-    assert ACTIVE_QUOTA.heads_a_minute - 1 <= passed <= ACTIVE_QUOTA.heads_a_minute + burst
+    burst = ACTIVE_QUOTA.heads_per_minute * HEADS_BURST_MS // MINUTE_MS
+    assert ACTIVE_QUOTA.heads_per_minute - 1 <= passed <= ACTIVE_QUOTA.heads_per_minute + burst
 
 
 # Costs
 
 
 def test_head_costs_its_deltas_or_its_full_state() -> None:
-    assert get_head_cost(make_head(ops_count=7, ops_bytes=70)) == QuotaCost(heads=1, ops=7, bytes=70)
-    assert get_head_cost(make_head(ops_count=0, record_bytes=5_000)) == QuotaCost(heads=1, bytes=5_000)
+    assert get_head_cost(make_head(delta_op_count=7, delta_bytes=70)) == QuotaCost(heads=1, changes=7, bytes=70)
+    assert get_head_cost(make_head(delta_op_count=0, record_bytes=5_000)) == QuotaCost(heads=1, bytes=5_000)
     assert get_statement_cost(bytes(300)) == QuotaCost(statements=1, bytes=300)
 
 
@@ -181,17 +181,21 @@ def test_any_head_passes_a_full_account_under_minimum_quota() -> None:
         {get_quota_parameter_name(QuotaTier.ACTIVE, name): 0 for name in QUOTA_BOUNDS}, QuotaTier.ACTIVE
     )
     assert (
-        AuthorRateLimiter(minimum, 0).try_consume(0, QuotaCost(heads=1, ops=MAX_DELTA_OPS, bytes=MAX_DELTA_BYTES)) == 0
+        AuthorRateLimiter(minimum, 0).try_consume(0, QuotaCost(heads=1, changes=MAX_DELTA_OPS, bytes=MAX_DELTA_BYTES))
+        == 0
     )
-    assert AuthorRateLimiter(minimum, 0).try_consume(0, get_head_cost(make_head(ops_count=0, record_bytes=10**12))) == 0
+    assert (
+        AuthorRateLimiter(minimum, 0).try_consume(0, get_head_cost(make_head(delta_op_count=0, record_bytes=10**12)))
+        == 0
+    )
 
 
 def test_cost_is_charged_entirely_or_not_at_all() -> None:
     account = AuthorRateLimiter(ACTIVE_QUOTA, 0)
-    account.force_consume(0, QuotaCost(ops=ACTIVE_QUOTA.ops_a_minute))
-    assert account.try_consume(0, QuotaCost(heads=1, ops=1_000)) == 1_000
-    assert account.get_limiting_bucket(0, QuotaCost(heads=1, ops=1_000)) == "ops"
-    burst = ACTIVE_QUOTA.heads_a_minute * HEADS_BURST_MS // MINUTE_MS
+    account.force_consume(0, QuotaCost(changes=ACTIVE_QUOTA.changes_per_minute))
+    assert account.try_consume(0, QuotaCost(heads=1, changes=1_000)) == 1_000
+    assert account.get_limiting_bucket(0, QuotaCost(heads=1, changes=1_000)) == "changes"
+    burst = ACTIVE_QUOTA.heads_per_minute * HEADS_BURST_MS // MINUTE_MS
     assert [account.try_consume(0, QuotaCost(heads=1)) for _ in range(burst)] == [0] * burst, (
         "the rejected request must not consume head tokens"
     )
@@ -202,10 +206,10 @@ def test_cost_is_charged_entirely_or_not_at_all() -> None:
 
 def test_account_keeps_its_balance_under_new_quota() -> None:
     account = AuthorRateLimiter(ACTIVE_QUOTA, 0)
-    account.force_consume(0, QuotaCost(statements=ACTIVE_QUOTA.statements_a_minute))
+    account.force_consume(0, QuotaCost(statements=ACTIVE_QUOTA.statements_per_minute))
     account.set_quota(ACTIVE_QUOTA, 0)
-    slow = replace(ACTIVE_QUOTA, statements_a_minute=6)
-    assert account.get_wait_ms(0, QuotaCost(statements=1)) == MINUTE_MS // ACTIVE_QUOTA.statements_a_minute
+    slow = replace(ACTIVE_QUOTA, statements_per_minute=6)
+    assert account.get_wait_ms(0, QuotaCost(statements=1)) == MINUTE_MS // ACTIVE_QUOTA.statements_per_minute
     account.set_quota(slow, 0)
     assert account.quota is slow
     assert account.get_wait_ms(0, QuotaCost(statements=1)) == MINUTE_MS // 6

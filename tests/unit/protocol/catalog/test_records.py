@@ -30,13 +30,13 @@ VALID_RECORDS: list[tuple[str, bytes, dict[str, Any]]] = [
             "currency": "EUR",
             "gtin": "4006381333931",
             "language": "de",
-            "minimum": 1,
+            "min_quantity": 1,
             "mpn": "A-1",
             "pack_milli": 1500,
             "image_urls": ["https://example.org/a.jpg", "http://example.org/b.jpg"],
             "images": [bytes(32)],
             "price_minor": 0,
-            "price_steps": [[2, 0], [12, 0]],
+            "price_tiers": [[2, 0], [12, 0]],
             "tags": ["organic"],
             "tax_bp": 700,
             "tax_included": True,
@@ -52,14 +52,14 @@ VALID_RECORDS: list[tuple[str, bytes, dict[str, Any]]] = [
     ("profile", b"self", {"name": "Orchard", "place": {"lat_e7": -900_000_000, "lon_e7": 1_800_000_000}}),
     ("profile", b"self", {"name": "Orchard", "country": "AT", "url": "https://example.org", "languages": ["de"]}),
     ("profile", b"self", {"name": "Orchard", "opening_hours": "Sa 08:00-12:00"}),
-    ("policy", b"post", {"kind": "delivery", "fee_minor": 490, "currency": "EUR", "days": [1, 3]}),
+    ("policy", b"post", {"kind": "shipping", "fee_minor": 490, "currency": "EUR", "days": [1, 3]}),
     ("storefront", b"any", {"name": "Shop", "text": ""}),
-    ("discount", b"many", {"name": "Many", "who": "members", "off_bp": 500, "from_packs": 10}),
-    ("discount", b"crate", {"name": "Crates", "who": "mutual", "each_minor": 900, "currency": "EUR"}),
-    ("reference", b"0123456789abcdef", {"said": bytes(65)}),
-    ("wanted", b"1", {"title": "A plough", "updated_at_ms": 1}),
+    ("discount", b"many", {"name": "Many", "audience": "members", "discount_bp": 500, "min_quantity": 10}),
+    ("discount", b"crate", {"name": "Crates", "audience": "mutual", "unit_price_minor": 900, "currency": "EUR"}),
+    ("testimonial", b"0123456789abcdef", {"signed": bytes(65)}),
+    ("rfq", b"1", {"title": "A plough", "updated_at_ms": 1}),
     (
-        "wanted",
+        "rfq",
         b"1",
         {"title": "Rye", "updated_at_ms": 1, "quantity_milli": 1, "unit": "TNE", "text": "", "until_ms": 2},
     ),
@@ -100,20 +100,23 @@ INVALID_RECORDS: list[tuple[str, dict[str, Any]]] = [
     ("profile", {"name": "A", "country": "AUT"}),
     ("storefront", {"name": 1}),
     ("policy", {}),
-    ("reference", {}),
-    ("reference", {"said": bytes(64)}),
-    ("reference", {"said": bytes(8257)}),
-    ("wanted", {"title": "A plough"}),
-    ("wanted", {"title": "A plough", "updated_at_ms": 1, "quantity_milli": 0}),
-    ("policy", {"kind": "delivery", "fee_minor": 490}),
-    ("policy", {"kind": "delivery", "days": [1]}),
-    ("listing", {"title": "A", "price_steps": [[2, 1]]}),
+    ("testimonial", {}),
+    ("testimonial", {"signed": bytes(64)}),
+    ("testimonial", {"signed": bytes(8257)}),
+    ("rfq", {"title": "A plough"}),
+    ("rfq", {"title": "A plough", "updated_at_ms": 1, "quantity_milli": 0}),
+    ("policy", {"kind": "shipping", "fee_minor": 490}),
+    ("policy", {"kind": "shipping", "days": [1]}),
+    ("listing", {"title": "A", "price_tiers": [[2, 1]]}),
     *[
-        ("listing", {"title": "A", "price_minor": 2, "currency": "EUR", "price_steps": bad})
+        ("listing", {"title": "A", "price_minor": 2, "currency": "EUR", "price_tiers": bad})
         for bad in ([], [[1, 1]], [[2, 1], [2, 1]], [[3, 1], [2, 1]], {"2": 1})
     ],
-    ("discount", {"name": "Both", "who": "members", "off_bp": 500, "each_minor": 900, "currency": "EUR"}),
-    ("discount", {"name": "No currency", "who": "members", "each_minor": 900}),
+    (
+        "discount",
+        {"name": "Both", "audience": "members", "discount_bp": 500, "unit_price_minor": 900, "currency": "EUR"},
+    ),
+    ("discount", {"name": "No currency", "audience": "members", "unit_price_minor": 900}),
 ]
 
 
@@ -125,7 +128,7 @@ def test_invalid_record_fails_validation(collection: str, value: dict[str, Any])
 
 @pytest.mark.parametrize(("collection", "value"), [row for row in INVALID_RECORDS if row[1].get("title") != "\ud800"])
 def test_invalid_record_is_rejected_when_decoded(collection: str, value: dict[str, Any]) -> None:
-    key = {"stock": b"sku\0", "profile": b"self", "reference": b"0" * 16}.get(collection, b"key")
+    key = {"stock": b"sku\0", "profile": b"self", "testimonial": b"0" * 16}.get(collection, b"key")
     with raises_rejection(VALUE):
         records.decode_record(collection, key, encode(value))
 
@@ -216,8 +219,8 @@ def test_invalid_location_is_rejected(location: str) -> None:
         ("stock", b"apple \0"),
         ("stock", b"\xff\0"),
         ("profile", b"other"),
-        ("reference", b"0123456789abcde"),
-        ("reference", b"0123456789ABCDEF"),
+        ("testimonial", b"0123456789abcde"),
+        ("testimonial", b"0123456789ABCDEF"),
         ("storefront", b""),
     ],
 )

@@ -40,7 +40,7 @@ def reference_verdict(key: bytes, data: bytes) -> RejectionReason | None:
     if not all(RULES[name](item) for name, item in value.items() if name in RULES):
         return RejectionReason.RECORD_VALUE
     is_price_consistent = ("price_minor" in value) == ("currency" in value) and (
-        "price_steps" not in value or "currency" in value
+        "price_tiers" not in value or "currency" in value
     )
     return None if is_price_consistent else RejectionReason.RECORD_VALUE
 
@@ -121,13 +121,13 @@ RULES: dict[str, Any] = {
     "currency": lambda value: type(value) is str and len(value) == 3 and all("A" <= char <= "Z" for char in value),
     "gtin": is_gtin,
     "language": lambda value: is_text(value, 2, 35),
-    "minimum": lambda value: is_integer(value, 1, 10**9),
+    "min_quantity": lambda value: is_integer(value, 1, 10**9),
     "mpn": is_short_text,
     "pack_milli": lambda value: is_integer(value, 1, 10**15),
     "image_urls": lambda value: is_list_of(value, 16, is_url),
     "images": lambda value: is_list_of(value, 16, lambda item: type(item) is bytes and len(item) == 32),
     "price_minor": lambda value: is_integer(value, 0, 10**15),
-    "price_steps": is_price_tiers,
+    "price_tiers": is_price_tiers,
     "tags": lambda value: is_list_of(value, 32, is_short_text),
     "tax_bp": lambda value: is_integer(value, 0, 10_000),
     "tax_included": lambda value: value is True or value is False,
@@ -171,13 +171,13 @@ VALID_LISTING: dict[str, Any] = {
     "currency": "EUR",
     "gtin": "4006381333931",
     "language": "de",
-    "minimum": 1,
+    "min_quantity": 1,
     "mpn": "GSR",
     "pack_milli": 1_000,
     "image_urls": ["https://example.org/é"],
     "images": [b"p" * 32],
     "price_minor": 100,
-    "price_steps": [[2, 90], [10, 80]],
+    "price_tiers": [[2, 90], [10, 80]],
     "tags": ["new"],
     "tax_bp": 1_900,
     "tax_included": True,

@@ -12,54 +12,71 @@ from coopnode.protocol.allocation import allocate_by_weight
 from coopnode.protocol.catalog import records
 from coopnode.protocol.errors import RejectionReason
 from coopnode.protocol.orders import group_buys
-from coopnode.protocol.orders.group_buys import GROUP_BUY, GroupBuy, GroupBuyStatus
+from coopnode.protocol.orders.group_buys import GroupBuy, GroupBuyStatus
 from tests.unit.protocol.builders import FAST_SETTINGS, raises_rejection
 
 REQUESTED_QUANTITIES = st.lists(st.integers(1, 500), min_size=1, max_size=40)
 
 
 def make_group_buy(**changes: Any) -> GroupBuy:
-    fields: dict[str, Any] = {"title": "Oil", "owner": b"a" * 20, "sku": "oil", "currency": "EUR", "max_minor": 500}
-    return GroupBuy(**fields | {"min_packs": 1, "closes_ms": 1, "state": GroupBuyStatus.OPEN, "taken": 0} | changes)
+    fields: dict[str, Any] = {
+        "title": "Oil",
+        "seller": b"a" * 20,
+        "sku": "oil",
+        "currency": "EUR",
+        "max_piece_price_minor": 500,
+    }
+    return GroupBuy(
+        **fields | {"min_quantity": 1, "closes_ms": 1, "status": GroupBuyStatus.OPEN, "claimed_pieces": 0} | changes
+    )
 
 
 def test_group_buy_round_trips_as_record() -> None:
     shares = (b"12345678",)
     for group_buy in (
         make_group_buy(),
-        make_group_buy(pieces=12, most=48, own=3, spare=2, may_leave=True, where="Quay", why="off", shares=shares),
+        make_group_buy(
+            pieces_per_unit=12,
+            max_pieces=48,
+            organizer_pieces=3,
+            max_extra_pieces=2,
+            allows_withdrawal=True,
+            pickup_location="Quay",
+            cancel_reason="by_organizer",
+            shares=shares,
+        ),
     ):
-        value = records.encode_record(GROUP_BUY, b"oil-1", group_buy.to_record())
-        assert group_buys.parse_group_buy(records.decode_record(GROUP_BUY, b"oil-1", value)) == group_buy
-    assert records.get_stream_number(GROUP_BUY) == 1, "group buys are visible to members only"
+        value = records.encode_record(records.GROUP_BUY, b"oil-1", group_buy.to_record())
+        assert group_buys.parse_group_buy(records.decode_record(records.GROUP_BUY, b"oil-1", value)) == group_buy
+    assert records.get_stream_number(records.GROUP_BUY) == 1, "group buys are visible to members only"
     with raises_rejection(RejectionReason.RECORD_VALUE):
-        records.encode_record(GROUP_BUY, b"oil-1", make_group_buy().to_record() | {"state": "dreaming"})
+        records.encode_record(records.GROUP_BUY, b"oil-1", make_group_buy().to_record() | {"status": "dreaming"})
     with raises_rejection(RejectionReason.RECORD_KEY):
-        records.encode_record(GROUP_BUY, b"\xff", make_group_buy().to_record())
+        records.encode_record(records.GROUP_BUY, b"\xff", make_group_buy().to_record())
 
 
 @pytest.mark.parametrize(
     ("changes", "requested", "quantity"),
     [
         ({}, 0, 0),
-        ({"spare": 9}, 0, 0),
-        ({"min_packs": 10}, 9, 0),
-        ({"min_packs": 10}, 10, 10),
-        ({"min_packs": 10}, 11, 11),
-        ({"min_packs": 10, "spare": 1}, 9, 10),
-        ({"pieces": 12}, 11, 0),
-        ({"pieces": 12}, 12, 1),
-        ({"pieces": 12}, 23, 1),
-        ({"pieces": 12, "spare": 1}, 23, 2),
-        ({"pieces": 12, "spare": 1}, 22, 1),
-        ({"pieces": 12, "min_packs": 3}, 35, 0),
-        ({"pieces": 12, "min_packs": 3, "spare": 5}, 31, 3),
+        ({"max_extra_pieces": 9}, 0, 0),
+        ({"min_quantity": 10}, 9, 0),
+        ({"min_quantity": 10}, 10, 10),
+        ({"min_quantity": 10}, 11, 11),
+        ({"min_quantity": 10, "max_extra_pieces": 1}, 9, 10),
+        ({"pieces_per_unit": 12}, 11, 0),
+        ({"pieces_per_unit": 12}, 12, 1),
+        ({"pieces_per_unit": 12}, 23, 1),
+        ({"pieces_per_unit": 12, "max_extra_pieces": 1}, 23, 2),
+        ({"pieces_per_unit": 12, "max_extra_pieces": 1}, 22, 1),
+        ({"pieces_per_unit": 12, "min_quantity": 3}, 35, 0),
+        ({"pieces_per_unit": 12, "min_quantity": 3, "max_extra_pieces": 5}, 31, 3),
     ],
 )
 def test_only_whole_units_at_or_above_minimum_are_bought(
     changes: dict[str, int], requested: int, quantity: int
 ) -> None:
-    group_buy = make_group_buy(taken=requested, **changes)
+    group_buy = make_group_buy(claimed_pieces=requested, **changes)
     assert group_buy.calculate_order_quantity(requested) == quantity
     assert (group_buy.missing_pieces == 0) == (quantity > 0)
 
@@ -68,7 +85,9 @@ def test_only_whole_units_at_or_above_minimum_are_bought(
 @FAST_SETTINGS
 def test_missing_quantity_is_exactly_enough(requested: list[int], pieces: int, minimum: int, spare: int) -> None:
     total = sum(requested)
-    group_buy = make_group_buy(pieces=pieces, min_packs=minimum, spare=spare, taken=total)
+    group_buy = make_group_buy(
+        pieces_per_unit=pieces, min_quantity=minimum, max_extra_pieces=spare, claimed_pieces=total
+    )
     assert group_buy.calculate_order_quantity(total + group_buy.missing_pieces) > 0
     if group_buy.missing_pieces:
         assert not group_buy.calculate_order_quantity(total + group_buy.missing_pieces - 1)
@@ -86,7 +105,7 @@ def test_missing_quantity_is_exactly_enough(requested: list[int], pieces: int, m
 def test_pieces_and_amounts_are_allocated_without_remainder(
     requested: list[int], own: int, pieces: int, spare: int, goods_minor: int, fee_minor: int
 ) -> None:
-    group_buy = make_group_buy(pieces=pieces, spare=spare)
+    group_buy = make_group_buy(pieces_per_unit=pieces, max_extra_pieces=spare)
     available = group_buy.calculate_order_quantity(own + sum(requested)) * pieces
     if not available:
         return

@@ -35,7 +35,7 @@ def set_discount(market: OrderEnvironment, seller: str = "anna", **fields: Any) 
 def get_member_price(market: OrderEnvironment, tiers: list[list[int]] | None = None) -> dict[str, Any]:
     """Return the price of anna's flour as bert sees it."""
     anna, core = market.net["anna"].member_id.hex(), market.net["bert"].context
-    listing = {"member": anna, "sku": "flour", "price": {"minor": 250, "currency": "EUR"}, "price_steps": tiers or []}
+    listing = {"member": anna, "sku": "flour", "price": {"minor": 250, "currency": "EUR"}, "price_tiers": tiers or []}
     return core.database.read(lambda tables: MemberPrices(tables, core)(listing))
 
 
@@ -55,9 +55,9 @@ def estimate_unit_prices(market: OrderEnvironment, quantity: int) -> dict[bool, 
 
 def test_displayed_price_matches_quote(order_env: OrderEnvironment) -> None:
     set_discount(order_env)
-    set_discount(order_env, name="many", percent="20", from_packs="10")
+    set_discount(order_env, name="many", percent="20", min_quantity="10")
     price = get_member_price(order_env)
-    assert (price["price"]["text"], price["why"], price["price_steps"]) == ("2.25 EUR", "friends", [[10, 200]])
+    assert (price["price"]["text"], price["why"], price["price_tiers"]) == ("2.25 EUR", "friends", [[10, 200]])
     for quantity, unit_price in ((1, "2.25 EUR"), (10, "2.00 EUR")):
         assert estimate_unit_prices(order_env, quantity) == {True: unit_price, False: "2.50 EUR"}
         line = order_env.view_order("bert", order_env.buy(("flour", quantity)))["lines"][0]
@@ -65,12 +65,12 @@ def test_displayed_price_matches_quote(order_env: OrderEnvironment) -> None:
 
 
 def test_reciprocal_discount_is_capped_at_what_the_buyer_offers(order_env: OrderEnvironment) -> None:
-    set_discount(order_env, who="mutual")
+    set_discount(order_env, audience="mutual")
     assert "why" not in get_member_price(order_env)
     set_discount(order_env, "bert", percent="4")
     assert get_member_price(order_env)["price"]["text"] == "2.40 EUR"
     (offered,) = order_env.net.run_operation("bert", discount_operations.list_discounts)["offered"]
-    assert (offered["member_name"], offered["off_bp"]) == ("anna", 400)
+    assert (offered["member_name"], offered["discount_bp"]) == ("anna", 400)
 
 
 def test_former_member_gets_no_discount(order_env: OrderEnvironment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -93,12 +93,12 @@ def test_former_member_gets_no_discount(order_env: OrderEnvironment, monkeypatch
         ({"percent": "", "price": "1.5", "currency": "JPY"}, "1.5"),
         ({"name": " "}, "Enter a name for the discount"),
         ({"name": "x" * 97}, "name is too long"),
-        ({"who": "named"}, "Select the members"),
-        ({"who": "named", "members": ["00" * 20]}, "not a current member"),
-        ({"who": "criterion", "criterion": "tall"}, "Unknown criterion"),
-        ({"who": "mutual", "percent": "", "price": "1"}, "a percentage, not a fixed price"),
-        ({"who": "nobody"}, "Cannot publish"),
-        ({"from_packs": "-1"}, "whole number"),
+        ({"audience": "named"}, "Select the members"),
+        ({"audience": "named", "members": ["00" * 20]}, "not a current member"),
+        ({"audience": "criterion", "criterion": "tall"}, "Unknown criterion"),
+        ({"audience": "mutual", "percent": "", "price": "1"}, "a percentage, not a fixed price"),
+        ({"audience": "nobody"}, "Cannot publish"),
+        ({"min_quantity": "-1"}, "whole number"),
         ({"until": "soon"}, "in the form 2026-12-31"),
         ({"until": "2001-01-01"}, "is in the past"),
     ],
@@ -109,7 +109,7 @@ def test_invalid_discount_is_rejected(order_env: OrderEnvironment, fields: dict[
 
 
 def test_number_of_discounts_is_limited(order_env: OrderEnvironment) -> None:
-    rule = {"name": "x", "who": "members", "off_bp": 5_000}
+    rule = {"name": "x", "audience": "members", "discount_bp": 5_000}
     rows = [(DISCOUNT, f"{number:04}".encode(), {**rule, "skus": ["salt"]}) for number in range(MAX_DISCOUNT_RULES)]
     excess = (DISCOUNT, b"9999", rule)
     order_env.net.run_operation(

@@ -62,10 +62,10 @@ def test_group_buy_below_minimum_is_cancelled_at_no_cost(group_buy_env: GroupBuy
     assert (
         group_buy_env.view_group_buy("cora", group_buy)["state"],
         group_buy_env.view_group_buy("cora", group_buy)["why"],
-    ) == ("off", "missed")
+    ) == ("canceled", "below_minimum")
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "refused",
-        group_buy_service.CANCELLATION_MESSAGES["missed"],
+        group_buy_service.CANCELLATION_MESSAGES["below_minimum"],
     )
     assert get_supplier_statuses(group_buy_env) == []
 
@@ -122,7 +122,7 @@ def test_huge_price_does_not_crash_the_node(group_buy_env: GroupBuyEnvironment) 
     group_buy_env.join(group_buy, cora=500_000)
     assert group_buy_env.view_group_buy("cora", group_buy)["share"]["is_in"]
     group_buy_env.close_group_buy(group_buy)
-    assert group_buy_env.view_group_buy("cora", group_buy)["state"] == "off"
+    assert group_buy_env.view_group_buy("cora", group_buy)["state"] == "canceled"
 
 
 def test_offline_supplier_cancels_the_group_buy_after_a_week(group_buy_env: GroupBuyEnvironment) -> None:
@@ -138,7 +138,7 @@ def test_offline_supplier_cancels_the_group_buy_after_a_week(group_buy_env: Grou
     group_buy_env.advance_time(2 * DAY_MINUTES)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "refused",
-        group_buy_service.CANCELLATION_MESSAGES["silent"],
+        group_buy_service.CANCELLATION_MESSAGES["timed_out"],
     )
     group_buy_env.net.offline.clear()
     group_buy_env.post.retry_now("bert")
@@ -167,7 +167,7 @@ def test_price_drop_is_passed_on_and_price_rise_cancels(
 ) -> None:
     group_buy = group_buy_env.open_group_buy(price_each="5.30")  # 24 bottles for 127.20.
     group_buy_env.join(group_buy, cora=24)
-    listing = OIL | {"price_minor": price_minor + 100, "price_steps": [[2, price_minor]]}
+    listing = OIL | {"price_minor": price_minor + 100, "price_tiers": [[2, price_minor]]}
     group_buy_env.net.run_operation(
         "anna", inventory_operations.add_listing, sku="oil", listing=listing, quantity_milli=9_000
     )
@@ -177,7 +177,7 @@ def test_price_drop_is_passed_on_and_price_rise_cancels(
     if status == "accepted":
         assert order["sum"]["total"]["minor"] == 2 * price_minor + 500
     else:
-        assert order["history"][-1]["text"] == group_buy_service.CANCELLATION_MESSAGES["dearer"]
+        assert order["history"][-1]["text"] == group_buy_service.CANCELLATION_MESSAGES["terms_changed"]
         assert get_supplier_statuses(group_buy_env) == ["cancelled"]
 
 
@@ -188,7 +188,7 @@ def test_sold_out_product_cancels_the_group_buy(group_buy_env: GroupBuyEnvironme
     group_buy_env.close_group_buy(group_buy)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "refused",
-        group_buy_service.CANCELLATION_MESSAGES["dearer"],
+        group_buy_service.CANCELLATION_MESSAGES["terms_changed"],
     )
 
 
@@ -200,7 +200,7 @@ def test_shares_are_cancelled_when_the_supplier_cancels(group_buy_env: GroupBuyE
     group_buy_env.do("anna", order_operations.submit_order_event, order=order["thread"], side="seller", step="cancel")
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "cancelled",
-        group_buy_service.CANCELLATION_MESSAGES["refused"],
+        group_buy_service.CANCELLATION_MESSAGES["rejected"],
     )
 
 
@@ -210,7 +210,7 @@ def test_organizer_can_cancel(group_buy_env: GroupBuyEnvironment) -> None:
     group_buy_env.do("bert", group_buy_operations.close_group_buy, pool=group_buy, off=True)
     assert get_share_outcome(group_buy_env, "cora", group_buy) == (
         "refused",
-        group_buy_service.CANCELLATION_MESSAGES["off"],
+        group_buy_service.CANCELLATION_MESSAGES["by_organizer"],
     )
 
 
@@ -267,7 +267,7 @@ def test_restore_while_supplier_is_offline_sends_no_second_request(group_buy_env
     group_buy_env.advance_time(8 * DAY_MINUTES)
     assert (get_supplier_statuses(group_buy_env), get_share_outcome(group_buy_env, "cora", group_buy)) == (
         [],
-        ("refused", group_buy_service.CANCELLATION_MESSAGES["silent"]),
+        ("refused", group_buy_service.CANCELLATION_MESSAGES["timed_out"]),
     )
 
 

@@ -27,10 +27,10 @@ from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 HUB_LOCATION = GeoPointE7(520_000_000, 130_000_000)
 ROUTE_POLICY = {
-    "kind": "carriage",
+    "kind": "pickup_route",
     "name": "cargo bike",
     "currency": "EUR",
-    "max_g": 100_000,
+    "max_weight_g": 100_000,
     "within_m": 10_000,
     "fee_minor": 200,
     "per_stop_minor": 100,
@@ -117,7 +117,7 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
         "hub",
         lambda tables, core: (
             None,
-            own_records.publish_records(tables, core, [(POLICY, b"carriage/bike", ROUTE_POLICY)]),
+            own_records.publish_records(tables, core, [(POLICY, b"pickup-route/bike", ROUTE_POLICY)]),
         ),
     )
     net.offline.add("bert")

@@ -55,7 +55,7 @@ def place_guest_order(tables: Transaction, core: NodeContext) -> tuple[str, Post
 
 
 async def create_order(node: RunningNode) -> str:
-    flour = {"title": "Flour", "price_minor": 250, "currency": "EUR", "tax_bp": 700, "price_steps": [[5, 230]]}
+    flour = {"title": "Flour", "price_minor": 250, "currency": "EUR", "tax_bp": 700, "price_tiers": [[5, 230]]}
     tin = {"title": "Tin", "price_minor": 11_903, "currency": "EUR", "tax_bp": 1_900}
     for sku, listing in (("flour", flour), ("tin", tin)):
         await node.perform(inventory_operations.add_listing, sku=sku, listing=listing, quantity_milli=50_000)

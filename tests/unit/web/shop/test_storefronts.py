@@ -41,7 +41,7 @@ def coop(tmp_path: Path) -> LocalCoop:
     for sku, quantity in (("w1", 2), ("w500", 1)):
         fields = {"front": "good-things", "section": "Baking", "member": MILL, "sku": sku, "packs": quantity}
         corner.run_operation(sections.add_section_item, **fields, text="Stone ground")
-    corner.run_operation(sections.set_section, front="good-things", name="Beside", of=[MILL, "w1"], goes="instead")
+    corner.run_operation(sections.set_section, front="good-things", name="Beside", of=[MILL, "w1"], goes="alternative")
     corner.run_operation(sections.add_section_item, front="good-things", section="Beside", member=MILL, sku="w500")
     coop.sync()
     return coop
@@ -154,7 +154,7 @@ async def test_storefront_api(mill: RunningNode) -> None:
     detail = await mill.json(f"/api/v1/storefronts/{member[CORNER]}/good-things")
     assert [(section["name"], section["goes"]) for section in detail["sections"]] == [
         ("Baking", ""),
-        ("Beside", "instead"),
+        ("Beside", "alternative"),
     ]
     item = detail["sections"][0]["articles"][0]
     assert (item["listing"]["sku"], item["packs"], item["words"]) == ("w1", 2, "Stone ground")

@@ -22,8 +22,8 @@ BOLT = {
     "pack_milli": 100_000,  # The price per piece is not a whole number of cents.
     "price_minor": 895,
     "currency": "EUR",
-    "price_steps": [[10, 749]],
-    "minimum": 2,
+    "price_tiers": [[10, 749]],
+    "min_quantity": 2,
     "tax_bp": 1900,
     "tax_included": False,
     "image_urls": ["https://bolts.example/pictures/m8x40.jpg"],
@@ -52,7 +52,7 @@ def import_modified_example(directory: Path, *replacements: tuple[str, str]) -> 
 def test_list_price_takes_precedence_over_customer_price(tmp_path: Path) -> None:
     assert import_modified_example(tmp_path, ('"net_list"', '"net_customer"'))["price_minor"] == 895
     gross = import_modified_example(tmp_path, ('price_type="nrp"', 'price_type="gros_list"'))
-    assert (gross["price_minor"], gross["tax_included"], "price_steps" in gross) == (14, True, False)
+    assert (gross["price_minor"], gross["tax_included"], "price_tiers" in gross) == (14, True, False)
 
 
 def test_content_unit_sets_pack_size(tmp_path: Path) -> None:
@@ -61,7 +61,7 @@ def test_content_unit_sets_pack_size(tmp_path: Path) -> None:
         tmp_path, ("<PRICE_QUANTITY>100</PRICE_QUANTITY>", box), ("<ORDER_UNIT>C62", "<ORDER_UNIT>XBX")
     )
     assert (listing["unit"], listing["pack_milli"], listing["price_minor"]) == ("C62", 50_000, 895)
-    assert (listing["price_steps"], listing["minimum"]) == ([[1000, 749]], 200)
+    assert (listing["price_tiers"], listing["min_quantity"]) == ([[1000, 749]], 200)
 
 
 def test_category_falls_back_to_classification(tmp_path: Path) -> None:

@@ -29,7 +29,7 @@ def import_csv(directory: Path, content: str, currency: str = "EUR") -> list[Row
 def test_every_column_maps_to_its_field(tmp_path: Path) -> None:
     header = (
         "sku,title,text,price,currency,unit,pack,brand,gtin,mpn,category,tags,quantity,location,tax_percent,"
-        "weight_g,minimum,language,attribute:Colour,url,image_urls,variant_of,tax_included,cost"
+        "weight_g,min_quantity,language,attribute:Colour,url,image_urls,variant_of,tax_included,cost"
     )
     row = (
         'A-1,Flour,"<p>Fine.</p>",1.29,chf,kg,2.5,Mill,2010000000014,F-1,Food > Flour,"a, b",12.5,yard,7.7,'
@@ -52,7 +52,7 @@ def test_every_column_maps_to_its_field(tmp_path: Path) -> None:
                 "tags": ["a", "b"],
                 "tax_bp": 770,
                 "weight_g": 2500,
-                "minimum": 2,
+                "min_quantity": 2,
                 "language": "de",
                 "attributes": {"Colour": "white"},
                 "url": "https://a.example/1",

@@ -76,7 +76,7 @@ def test_minimum_visibility_and_orderable_flags(tmp_path: Path) -> None:
     )
     bolt, secret, piece = read_listings(write_file(tmp_path, "products.csv", content))
     assert isinstance(bolt, ImportedListing)
-    assert bolt.listing["minimum"] == 50
+    assert bolt.listing["min_quantity"] == 50
     assert "tax_included" not in bolt.listing
     assert isinstance(secret, SkippedRow)
     assert isinstance(piece, ImportedListing)
