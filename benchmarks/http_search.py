@@ -262,7 +262,7 @@ async def _time_changes(members: Sequence[NodeProcess], changes: int) -> list[fl
     async with aiohttp.ClientSession() as session:
         for member in members:
             await member.connect()
-            while (await member.call("status"))["publishing"] != "ready":
+            while (await member.call("status"))["publication"]["state"] != "ready":
                 await asyncio.sleep(0.1)
         for iteration in range(changes):
             word = "".join(rng.choices("bcdfghklmnprstvwz", k=12))

@@ -136,7 +136,7 @@ async def _wait_until_ready(members: list[NodeProcess]) -> None:
         await member.connect()
     contacts = "SELECT count(*) FROM gossip_items WHERE kind = 'statements' AND topic = CAST('contact' AS BLOB)"
     for member in members:
-        while (await member.call("status"))["publishing"] != "ready":
+        while (await member.call("status"))["publication"]["state"] != "ready":
             await asyncio.sleep(0.1)
         await _wait_until(lambda member=member: _query_count(member, contacts) >= len(members))  # type: ignore[misc]
     # Relays are chosen a few seconds after startup, from the contacts received by then.

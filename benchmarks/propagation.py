@@ -181,7 +181,7 @@ async def _drive_nodes(
     try:
         for member in members:
             async with asyncio.timeout(SETTLE_SECONDS):
-                while (await member.call("status"))["publishing"] != "ready":
+                while (await member.call("status"))["publication"]["state"] != "ready":
                     await asyncio.sleep(0.1)
         await asyncio.gather(*(member.call("stock.add", sku="S0", listing={"title": "Begin"}) for member in members))
         await _wait_for_convergence(members)
@@ -216,7 +216,9 @@ async def _wait_for_convergence(members: list[NodeProcess]) -> None:
     async with asyncio.timeout(SETTLE_SECONDS):
         while True:
             states = [await member.call("status") for member in members]
-            is_complete = all(state["coverage"]["complete"] == len(members) and state["searchable"] for state in states)
+            is_complete = all(
+                state["coverage"]["complete"] == len(members) and state["runtime"]["is_searchable"] for state in states
+            )
             if is_complete and len({state["frontier"] for state in states}) == 1:
                 return
             await asyncio.sleep(0.2)

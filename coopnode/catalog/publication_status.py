@@ -1,16 +1,17 @@
 """Status reports for the node operator: publication state, replication and problems to fix.
 
-Read-only. Results are sentences or JSON for the RPC operations.
+Read-only. Texts are in the current locale.
 """
 
 from __future__ import annotations
 
 from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import PublicationStatus
+from coopnode.catalog.rpc_schemas import AuthorFault, PublicationStatus, ReplicationStatus
+from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.i18n import _, format_integer, ngettext, translate_message
 from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog.head import SignedHead
 from coopnode.protocol.catalog.quota import AuthorQuota
@@ -23,8 +24,8 @@ MAX_SILENT_SALE_ATTEMPTS = 3
 
 def get_publication_status(tx: Transaction, context: NodeContext) -> PublicationStatus:
     """Return whether this node is publishing its changes and, if not, why."""
-    phase = context.publisher.phase
-    reason = context.publisher.halt_reason
+    phase, halt_reason = context.publisher.phase, context.publisher.halt_reason
+    reason = "" if halt_reason is None else halt_reason.label.translate()
     if context.membership is None:
         reason = _("this node has not joined a co-op yet")
     elif context.publisher.is_awaiting_key_vote(context.membership):
@@ -33,8 +34,8 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
         reason = _("this node has not been admitted yet")
     elif phase is PublisherPhase.WAITING:
         needed = context.publisher.count_required_peers(tx, context.membership)
-        answers = context.publisher.synced_peer_count
-        reason = _("{answers} of {needed} members have responded since startup", answers=answers, needed=needed)
+        responded = context.publisher.synced_peer_count
+        reason = _("{count} of {needed} members have responded since startup", count=responded, needed=needed)
     elif phase is PublisherPhase.BEHIND:
         reason = _("a newer version of this member's catalog was found on another node and is being restored")
     elif context.publish_due_ms is not None:
@@ -45,7 +46,7 @@ def get_publication_status(tx: Transaction, context: NodeContext) -> Publication
             rule=rule,
             seconds=max(wait_s, 1),
         )
-    has_duplicate_node = phase is PublisherPhase.HALTED and reason.startswith("another node")
+    has_duplicate_node = halt_reason is HaltReason.DUPLICATE_NODE
     return PublicationStatus(phase.value, reason, tx.pending_edits.count(), has_duplicate_node)
 
 
@@ -55,23 +56,23 @@ def legacy_publication_status(tx: Transaction, context: NodeContext) -> Json:
     return {"publishing": status.state, "why": status.reason, "waiting": status.pending_records}
 
 
-def get_replication_status(context: NodeContext, members: list[Json]) -> Json:
+def get_replication_status(context: NodeContext, members: list[MemberSchema]) -> ReplicationStatus:
     """Return the configured and actual replication of other members' catalogs."""
-    others = [member for member in members if member["member"] != context.member_id.hex()]
+    others = [member for member in members if member.member != context.member_id.hex()]
     config = context.config
-    return {
-        "kind": context.scope.replica.value,
-        "members": list(config.replica_members),
-        "regions": list(config.replica_regions),
-        "collections": list(config.replica_collections),
-        "max_records": config.replica_max_records,
-        "problems": list(context.scope_resolver.problems),
-        "whole": sum(member["complete"] for member in others),
-        "others": len(others),
-        "records": sum(member["records"] for member in others),
-        "signed_records": sum(member["signed_records"] or 0 for member in others),
-        "bytes": context.database.get_size_bytes(),
-    }
+    return ReplicationStatus(
+        mode=context.scope.replica.value,
+        members=list(config.replica_members),
+        regions=list(config.replica_regions),
+        collections=list(config.replica_collections),
+        max_records=config.replica_max_records,
+        errors=list(context.scope_resolver.problems),
+        complete_catalogs=sum(member.complete for member in others),
+        other_members=len(others),
+        records=sum(member.records for member in others),
+        signed_records=sum(member.signed_records or 0 for member in others),
+        database_bytes=context.database.get_size_bytes(),
+    )
 
 
 def list_feed_warnings(tx: Transaction) -> list[str]:
@@ -80,24 +81,24 @@ def list_feed_warnings(tx: Transaction) -> list[str]:
     for feed in tx.feeds.list_all():
         if feed.pending_confirmation is not None:
             text = _(
-                "Feed {name} is paused and needs confirmation: {why} Check the source and, if it is correct, "
+                "Feed {name} is paused and needs confirmation: {reason} Check the source and, if it is correct, "
                 "run `coopnode feed accept {name}`.",
                 name=feed.name,
-                why=translate_message(feed.last_error),
+                reason=translate_message(feed.last_error),
             )
         elif feed.failures:
-            text = _("Feed {name} is failing: {why}", name=feed.name, why=translate_message(feed.last_error))
+            text = _("Feed {name} is failing: {reason}", name=feed.name, reason=translate_message(feed.last_error))
         else:
             continue
         warnings.append(text)
     for name, number, reason in tx.feed_sales.list_failing_feeds(MAX_SILENT_SALE_ATTEMPTS):
         warnings.append(
             ngettext(
-                "{name} has not been notified of {number} sale made here: {why} It may oversell the item.",
-                "{name} has not been notified of {number} sales made here: {why} It may oversell the items.",
+                "{name} has not been notified of {number} sale made here: {reason} It may oversell the item.",
+                "{name} has not been notified of {number} sales made here: {reason} It may oversell the items.",
                 number,
                 name=name,
-                why=translate_message(reason),
+                reason=translate_message(reason),
             )
         )
     return warnings
@@ -112,21 +113,19 @@ def list_quota_warnings(context: NodeContext, own_head: SignedHead | None) -> li
         return []
     return [
         _(
-            "Your catalog has {too_much}, so other members will not replicate it.",
-            too_much=describe_size_excess(own_head, quota),
+            "Your catalog has {excess}, so other members will not replicate it.",
+            excess=describe_size_excess(own_head, quota),
         )
     ]
 
 
-def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[Json]:
+def list_author_faults(tx: Transaction, catalog: CatalogReader) -> list[AuthorFault]:
     """Return the members whose signed data is inconsistent. Only the author can fix this."""
     faults = []
     for stream, head, record_count, size, desync in tx.catalogs.iter_stream_totals():
         reason = desync or describe_head_mismatch(catalog_head.decode_head(head), record_count, size)
         if reason is not None:
-            faults.append(
-                {"member": stream.member_id.hex(), "name": catalog.get_member_name(stream.member_id), "why": reason}
-            )
+            faults.append(AuthorFault(stream.member_id.hex(), catalog.get_member_name(stream.member_id), reason))
     return faults
 
 
@@ -143,9 +142,10 @@ def describe_rate_quota(quota: AuthorQuota, bucket: str) -> str:
 def describe_size_excess(head: SignedHead, quota: AuthorQuota) -> str:
     """Describe a catalog's size in comparison with the quota that it exceeds."""
     return _(
-        "{records} records and {size} bytes, which exceeds your co-op's limit of {most} records or {largest} bytes",
+        "{records} records and {size} bytes, which exceeds your co-op's limit of {max_records} records or "
+        "{max_bytes} bytes",
         records=format_integer(head.record_count),
         size=format_integer(head.record_bytes),
-        most=format_integer(quota.records),
-        largest=format_integer(quota.bytes),
+        max_records=format_integer(quota.records),
+        max_bytes=format_integer(quota.bytes),
     )

@@ -4,6 +4,43 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from coopnode.catalog.schemas import ListingSearchResponse
+from coopnode.common.rpc import RpcRequest
+
+
+class SearchListings(RpcRequest[ListingSearchResponse], tag="search"):
+    """Search all members' listings."""
+
+    text: str
+    limit: int = 20
+    offset: int = 0
+
+
+class ReplicationStatus(Struct):
+    """The configured and actual replication of other members' catalogs."""
+
+    mode: str
+    members: list[str]
+    regions: list[str]
+    collections: list[str]
+    max_records: int
+    errors: list[str]
+    """Entries of the `replica_members` setting that cannot be resolved."""
+    complete_catalogs: int
+    other_members: int
+    records: int
+    signed_records: int
+    """Number of records that the other members have published, whether or not they are stored here."""
+    database_bytes: int
+
+
+class AuthorFault(Struct):
+    """A member whose signed data is inconsistent."""
+
+    member: str
+    name: str
+    reason: str
+
 
 class PublicationStatus(Struct):
     """Whether this node is publishing its member's changes."""

@@ -155,8 +155,8 @@ class ListingSearchResponse(PaginatedResponse, frozen=True, kw_only=True):
 
     listings: tuple[ListingSchema, ...]
     coverage: CoverageSchema
-    passed_on: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")]
-    note: Annotated[str, describe_field("Human-readable note on the data source.")]
+    passed_on: Annotated[UpstreamSchema | None, describe_field("Null if served from local data.")] = None
+    note: Annotated[str, describe_field("Human-readable note on the data source.")] = ""
 
 
 class CoordinatesSchema(ApiResponse, frozen=True, kw_only=True):
@@ -274,7 +274,7 @@ class ThrottledMemberSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: Annotated[MemberId | None, describe_field("Null for all non-members together.")]
     name: str
-    what: Literal["heads", "statements", "catalog"]
+    kind: Literal["heads", "statements", "catalog"]
     until_ms: Annotated[int | None, describe_field("Earliest end of throttling; null means until the catalog shrinks.")]
     text: str
 
@@ -284,7 +284,7 @@ class BannedPeerSchema(ApiResponse, frozen=True, kw_only=True):
 
     member: MemberId
     name: str
-    why: str
+    reason: str
     until_ms: TimestampMs
     text: str
 
@@ -298,13 +298,13 @@ class NodeStatusResponse(ApiResponse, frozen=True, kw_only=True):
     is_member: bool
     coop: str | None
     coop_id: HexHash | None
-    page: Annotated[int | None, describe_field("Number of the latest finalized block.")]
+    block: Annotated[int | None, describe_field("Slot of the latest finalized block.")]
     frontier: Annotated[HexHash, describe_field("Equal on two nodes that are in sync.")]
     replica: ReplicaModeName
     coverage: CoverageSchema
     searchable: Annotated[bool, describe_field("Whether the search index is up to date.")]
     throttled: tuple[ThrottledMemberSchema, ...]
-    dropped: tuple[BannedPeerSchema, ...]
+    banned: tuple[BannedPeerSchema, ...]
 
 
 class ListingExportRequest(ApiRequest, frozen=True, kw_only=True):

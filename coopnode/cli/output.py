@@ -18,10 +18,9 @@ import click
 
 if TYPE_CHECKING:
     from coopnode.catalog.rpc_schemas import PublicationStatus, PublishResult
+    from coopnode.catalog.schemas import MemberSchema
 
 PROGRESS_LINE_INTERVAL_S = 5.0
-MAX_SYNC_LINES = 10
-"""Maximum number of syncing catalogs listed individually."""
 REPLACEMENT = "\N{REPLACEMENT CHARACTER}"
 # Overrides, embeddings and isolates reorder the surrounding text. Right-to-left letters and the joiners needed by emoji
 # and many scripts are allowed.
@@ -176,59 +175,6 @@ def monitor_progress(label: str) -> Iterator[ProgressMonitor]:
         yield _RichProgressMonitor(display, display.add_task(label, total=None, text=""))
 
 
-def format_sync_progress(done: int, total: int, status: dict[str, Any]) -> str:
-    """Describe the overall sync progress."""
-    if not status["fetching"]:
-        return f"{status['answered']} of {pluralize(status['asked'], 'node')} have responded."
-    totals = status["totals"]
-    return (
-        f"{pluralize(totals['streams'], 'catalog')}: {_format_transfer(done, total, status['bytes_in'], None, totals)}"
-    )
-
-
-def print_sync_status(response: dict[str, Any]) -> None:
-    """Print a line for each syncing catalog, and a total."""
-    rows = response.get("fetching", [])
-    for entry in rows[:MAX_SYNC_LINES]:
-        name = f"{entry['name']} ({entry['member'][:12]})"
-        if entry["under_way"]:
-            print_line(
-                f"Fetching {name}: "
-                f"{_format_transfer(entry['done'], entry['records'], entry['bytes_in'], entry['peers'], entry)}"
-            )
-        else:
-            print_line(f"Waiting to fetch {name}: {pluralize(entry['missing'], 'record')} missing.")
-    if len(rows) > MAX_SYNC_LINES:
-        print_line(f"And {pluralize(len(rows) - MAX_SYNC_LINES, 'more catalog')}.")
-    if len(rows) > 1:
-        totals = response["totals"]
-        done = max(0, totals["records"] - totals["missing"])
-        print_line(
-            f"All {len(rows)} catalogs: {_format_transfer(done, totals['records'], totals['bytes_in'], None, totals)}"
-        )
-
-
-def _format_transfer(done: int, total: int, bytes_in: int, peers: int | None, stats: dict[str, Any]) -> str:
-    parts = [
-        f"{done:,} of {pluralize(total, 'record')}",
-        format_size(bytes_in) + ("" if peers is None else f" from {pluralize(peers, 'peer')}"),
-    ]
-    if stats["rate"]:
-        parts.append(f"{stats['rate']:,} records/s")
-    if stats["remaining_s"] is not None:
-        parts.append(f"{format_age(stats['remaining_s'])} left")
-    return ", ".join(parts) + "."
-
-
-def print_faults(response: dict[str, Any]) -> None:
-    """Print the members whose signed data is inconsistent."""
-    for fault in response.get("faults", []):
-        print_line(
-            f"{fault['name']} ({fault['member'][:12]}) has signed inconsistent data: {fault['why']}. Their "
-            "records are still shown. Only that member can fix this, by publishing again."
-        )
-
-
 def format_size(size_bytes: int) -> str:
     """Format a byte count: "12 B", "3.4 kB", "56.7 MB"."""
     amount = float(size_bytes)
@@ -264,13 +210,9 @@ def pluralize(count: int, singular: str, plural: str | None = None) -> str:
     return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
 
 
-def format_stock(stock: dict[str, Any] | None) -> str:
+def format_stock(quantity: str | None, *, is_available: bool | None) -> str:
     """Format a stock level: "12", "in stock", "out of stock", or "" if unknown."""
-    if stock is None:
-        return ""
-    if stock["quantity"] is not None:
-        return str(stock["quantity"])
-    return {True: "in stock", False: "out of stock", None: ""}[stock["available"]]
+    return {True: "in stock", False: "out of stock", None: ""}[is_available] if quantity is None else quantity
 
 
 def print_published(result: PublishResult, message: str, *, as_json: bool) -> None:
@@ -315,24 +257,11 @@ def legacy_print_publishing_status(response: dict[str, Any]) -> None:
         print_note("Two nodes are using your keys. Stop one of them, then run `coopnode takeover` on the other.")
 
 
-def print_alerts(alerts: Iterable[dict[str, Any]]) -> None:
-    """Print alerts prominently."""
-    for alert in alerts:
-        click.secho(sanitize_text(f"!!! {alert['text']}"), fg="red", bold=True)
-        print_line()
-
-
-def print_members(rows: Iterable[dict[str, Any]]) -> None:
+def print_members(members: Iterable[MemberSchema]) -> None:
     """Print the members and the sync state of their catalogs."""
-    table_rows = [
-        (
-            member["name"],
-            member["member"][:12],
-            member["listings"],
-            "yes" if member["complete"] else "no",
-            format_age(member["age_s"]),
-        )
-        for member in rows
+    rows = [
+        (member.name, member.member[:12], member.listings, "yes" if member.complete else "no", format_age(member.age_s))
+        for member in members
     ]
-    if table_rows:
-        print_table(("member", "id", ">listings", "complete", "updated"), table_rows)
+    if rows:
+        print_table(("member", "id", ">listings", "complete", "updated"), rows)

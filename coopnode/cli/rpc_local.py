@@ -10,7 +10,11 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
+import msgspec
+
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import SearchListings
+from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search.indexer import SearchIndexer
 from coopnode.cli import output
 from coopnode.common.data_dir import DataDirectory
@@ -72,6 +76,7 @@ class LocalRpcClient:
         """Run an operation. Raises NodeError if it needs a running node."""
         local_operations: dict[type[RpcRequest[Any]], Callable[[Any], Any]] = {
             # Catalog
+            SearchListings: self._search,
             # Governance
             JoinCoop: self._join_coop,
             RecoverKeys: self._recover_keys,
@@ -103,8 +108,6 @@ class LocalRpcClient:
 
     def call(self, name: str, /, **arguments: Any) -> Json:
         """Run an operation in a single transaction."""
-        if name == "search":
-            return self._search(**arguments)
         if name in _ONLINE_OPERATIONS | set(feeds.RUNNING_NODE_OPERATIONS):
             raise NodeError(_NOT_RUNNING_MESSAGE.format(folder=self._context.data_dir.path))
         operation = registry.require_operation(name)
@@ -120,15 +123,15 @@ class LocalRpcClient:
         self._context.database.close()
         self._lock.release()
 
-    def _search(self, text: str, limit: int = 20, offset: int = 0) -> Json:
+    def _search(self, request: SearchListings) -> ListingSearchResponse:
         indexer = SearchIndexer(self._context.data_dir.index, self._context.database)
         try:
             indexer.catch_up_sync()
-            hits = indexer.search(text, limit, offset)
+            hits = indexer.search(request.text, request.limit, request.offset)
         finally:
             indexer.index.close()
 
         def load_results(tx: Transaction) -> Json:
-            return CatalogReader(tx, self._context).build_search_page(hits, limit, offset)
+            return CatalogReader(tx, self._context).build_search_page(hits, request.limit, request.offset)
 
-        return self._context.database.read(load_results)
+        return msgspec.convert(self._context.database.read(load_results), ListingSearchResponse)

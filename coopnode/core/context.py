@@ -457,10 +457,10 @@ class NodeContext:
             if self.member_id in self.require_membership().roster.members:
                 raise NodeError("This member has left the co-op or was expelled. Readmission requires a vote.")
             raise NodeError("This node is not a member: the tellers have not finalized a block that admits it.")
-        if self.publisher.phase is PublisherPhase.HALTED:
+        if self.publisher.halt_reason is not None:
             raise NodeError(
-                "Publishing has stopped: {halt_reason}. Stop the other node, then run `coopnode takeover` here.",
-                halt_reason=self.publisher.halt_reason,
+                "Publishing has stopped: {reason}. Stop the other node, then run `coopnode takeover` here.",
+                reason=self.publisher.halt_reason.label,
             )
 
     def sign_statement(self, tx: Transaction, kind: str, fields: dict[str, Any]) -> GossipItem:

@@ -15,6 +15,7 @@ from enum import Enum
 
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
+from coopnode.common.i18n import Message
 from coopnode.core import high_water_mark, rollback_reports
 from coopnode.core.high_water_mark import HighWaterMark
 from coopnode.core.ingest.pipeline import get_head_slot
@@ -48,6 +49,20 @@ RESTORE_EPOCH_KEY = "life"
 """Key in `meta`: the epoch that began after a restore, unique to this store generation."""
 
 
+class HaltReason(Enum):
+    """Why publishing has halted."""
+
+    DUPLICATE_NODE = "duplicate_node"
+    KEY_MISMATCH = "key_mismatch"
+
+    @property
+    def label(self) -> Message:
+        """The reason as a clause for the operator."""
+        if self is HaltReason.DUPLICATE_NODE:
+            return Message("another node is running with this member's keys")
+        return Message("the co-op has a different key on record for this member; install the key file that contains it")
+
+
 class PublisherPhase(Enum):
     """Whether this node may publish heads."""
 
@@ -78,7 +93,9 @@ class PublishedHead:
     change_seq: int
 
 
-PublisherSnapshot = tuple[PublisherPhase, str, dict[int, SignedHead], set[bytes], frozenset[bytes], tuple[bool, ...]]
+PublisherSnapshot = tuple[
+    PublisherPhase, HaltReason | None, dict[int, SignedHead], set[bytes], frozenset[bytes], tuple[bool, ...]
+]
 
 
 class CatalogPublisher:
@@ -92,7 +109,7 @@ class CatalogPublisher:
         """The public stream. Members-only collections go to a separate stream."""
         self.instance = env.random_bytes(8)
         self.phase = PublisherPhase.WAITING
-        self.halt_reason = ""
+        self.halt_reason: HaltReason | None = None
         self.recovery_targets: dict[int, SignedHead] = {}
         """While BEHIND, the newer own heads to recover, by stream number."""
         self._synced_peers: set[bytes] = set()
@@ -143,7 +160,7 @@ class CatalogPublisher:
                 self.recovery_targets[head.stream.number] = head
         halted = tx.meta.get("halted")
         if halted is not None:
-            self.phase, self.halt_reason = PublisherPhase.HALTED, halted.decode()
+            self.phase, self.halt_reason = PublisherPhase.HALTED, HaltReason(halted.decode())
         if latest is not None and not self._restored and self.phase is PublisherPhase.WAITING:
             # A crash may have separated the commit from the mark, and peers are served from the database.
             self.mark_announced(tx, latest)
@@ -254,9 +271,7 @@ class CatalogPublisher:
         if identity.is_frozen:  # a vote may still decide in favor of our key
             return self._key_match_cache[1] and self.get_epoch(tx) <= identity.current.epoch
         if not self._key_match_cache[1] and self.phase is not PublisherPhase.HALTED:
-            self.halt(
-                tx, "the co-op has a different key on record for this member; install the key file that contains it"
-            )
+            self.halt(tx, HaltReason.KEY_MISMATCH)
         return self._key_match_cache[1]
 
     def update_phase(self, tx: Transaction, membership: CoopMembership | None) -> None:
@@ -273,7 +288,7 @@ class CatalogPublisher:
             self.may_have_voted = self._restored
             self._restored = False
         self._rollback_reporters = frozenset()
-        self.phase, self.halt_reason = PublisherPhase.READY, ""
+        self.phase, self.halt_reason = PublisherPhase.READY, None
 
     def report_data_loss(self, tx: Transaction, reporter_id: bytes, store_generation: bytes = b"") -> None:
         """Handle a report that this database has lost data.
@@ -309,16 +324,16 @@ class CatalogPublisher:
             return  # our own older head; the newer one was dropped after conflicting key rotations
         self._record_recovery_target(head)
         if self.phase is PublisherPhase.READY:
-            self.halt(tx, f"another node published for this member (instance {head.instance.hex()})")
+            self.halt(tx, HaltReason.DUPLICATE_NODE)
         elif self.phase is PublisherPhase.WAITING:
             self.phase = PublisherPhase.BEHIND
 
-    def halt(self, tx: Transaction, reason: str, duplicate_instance: bytes | None = None) -> None:
+    def halt(self, tx: Transaction, reason: HaltReason, duplicate_instance: bytes | None = None) -> None:
         """Stop publishing until the operator intervenes, and record the duplicate. Edits stay queued."""
         if duplicate_instance is not None:
             run_history.record_id(tx.meta, run_history.DUPLICATE_RUN_IDS_KEY, duplicate_instance)
         self.phase, self.halt_reason = PublisherPhase.HALTED, reason
-        tx.meta.set("halted", reason.encode())
+        tx.meta.set("halted", reason.value.encode())
 
     def take_over(self, tx: Transaction, membership: CoopMembership | None) -> None:
         """Make this the member's only node: recover any newer heads, then continue in the next epoch."""
@@ -327,7 +342,7 @@ class CatalogPublisher:
         self.instance = self._env.random_bytes(8)
         run_history.record_id(tx.meta, run_history.RUN_IDS_KEY, self.instance)
         self._restored = self._overridden = True
-        self.halt_reason = ""
+        self.halt_reason = None
         self.phase = PublisherPhase.BEHIND if self.recovery_targets else PublisherPhase.WAITING
         self.on_own_stream_synced(tx, membership)  # the newer states may have been synced while halted
         self.update_phase(tx, membership)

@@ -12,10 +12,9 @@ from coopnode.core.post_commit import PostCommit
 from coopnode.core.rpc import LegacyOperation
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
-from coopnode.protocol.catalog.records import LISTING, PROFILE, PROFILE_KEY, STOCK
+from coopnode.protocol.catalog.records import LISTING, STOCK
 from coopnode.protocol.errors import ProtocolError
 from coopnode.protocol.limits import STREAM_PUBLIC
-from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction
 
 
@@ -123,14 +122,6 @@ def list_listings(
     }, PostCommit()
 
 
-def set_profile(tx: Transaction, context: NodeContext, *, profile: Json) -> tuple[Json, PostCommit]:
-    """Set the member's profile: name, address, location, languages and opening hours."""
-    if "opening_hours" in profile:
-        profile = profile | {"opening_hours": opening_hours.parse_opening_hours(profile["opening_hours"])}
-    post_commit = own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, profile)])
-    return publication_status.legacy_publication_status(tx, context), post_commit
-
-
 def _find_stock_keys(tx: Transaction, context: NodeContext, key: bytes) -> list[bytes]:
     """Return the keys of a listing's stock records at all locations, published or pending."""
     published = (
@@ -172,5 +163,4 @@ OPERATIONS = (
     LegacyOperation("stock.remove", remove_listing),
     LegacyOperation("stock.show", show_listing, is_read_only=True),
     LegacyOperation("stock.list", list_listings, is_read_only=True),
-    LegacyOperation("profile.set", set_profile),
 )

@@ -24,8 +24,10 @@ from coopnode.common import config
 from coopnode.common.data_dir import PREVIOUS_PREFIX, DataDirectory, DirectoryLock, fsync_path
 from coopnode.common.environment import Environment
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.common.i18n import Message
 from coopnode.core import keystore
 from coopnode.node.hosting import archive, archive_encryption
+from coopnode.node.rpc_schemas import BackupSource
 from coopnode.storage import open_database, snapshot
 from coopnode.storage.image_store import ImageStore
 
@@ -35,6 +37,7 @@ INCLUDED_FILES = ("keys.json", "config.toml", "columns.json", "high-water.json")
 _FILE_NAME_PATTERN = re.compile(r"coopnode-([0-9a-f]{8})-[0-9]{8}-[0-9]{9}\.backup")
 _SALT_BYTES = 16
 _MAX_HEADER_BYTES = 4_096
+_CORRUPT_MESSAGE = Message("This backup is corrupt or incomplete. Copy it again or use another backup.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,17 +84,17 @@ def backup_lock(data_dir: DataDirectory) -> Iterator[None]:
 
 
 def write_backup(
-    data_dir: DataDirectory, node_info: dict[str, Any], destination: Path, env: Environment, passphrase: str | None
+    data_dir: DataDirectory, source: BackupSource, destination: Path, env: Environment, passphrase: str | None
 ) -> Path:
     """Write the database copy, keys, settings and images to one file atomically, and return its path.
 
-    `node_info` is the result of `backup.copy`. `destination` is a new file, or a directory in which a timestamped file
-    is created. Raises InvalidInputError if the file exists.
+    Run `SnapshotDatabase` first. `destination` is a new file, or a directory in which a timestamped file is created.
+    Raises InvalidInputError if the file exists.
     """
     now_ms = env.now_ms()
     file = destination
     if destination.is_dir():
-        prefix = f"coopnode-{node_info['member'][:8]}-"
+        prefix = f"coopnode-{source.member[:8]}-"
         file = destination / f"{prefix}{format_timestamp(now_ms)}.backup"
         for stale in destination.glob(f"{prefix}*.backup.part"):  # left by an interrupted backup
             stale.unlink()
@@ -104,9 +107,11 @@ def write_backup(
     key = env.random_bytes(32) if passphrase is None else keystore.derive_passphrase_key(passphrase, salt)
     header = {
         "restore": f"coopnode restore {file.name}",
-        **{name: node_info[name] for name in ("name", "member", "coop")},
-        "made_ms": now_ms,
-        "sealed": passphrase is not None,
+        "name": source.name,
+        "member": source.member,
+        "coop": source.coop,
+        "created_at_ms": now_ms,
+        "encrypted": passphrase is not None,
         "salt" if passphrase is not None else "key": base64.b64encode(salt if passphrase is not None else key).decode(),
     }
     line = json.dumps(header).encode() + b"\n"
@@ -147,7 +152,7 @@ def read_backup_info(file: Path) -> BackupInfo:
 
 
 def verify_backup(file: Path, passphrase: str | None) -> BackupInfo:
-    """Extract and validate a backup in a temporary directory. Raises NodeError or StoreError."""
+    """Extract and validate a backup in a temporary directory. Raises NodeError or StorageError."""
     with tempfile.TemporaryDirectory(prefix="coopnode-check-") as scratch:
         return _extract_backup(file, passphrase, DataDirectory(Path(scratch)))
 
@@ -225,9 +230,6 @@ def _extract_backup(file: Path, passphrase: str | None, target: DataDirectory) -
     return info
 
 
-_CORRUPT_MESSAGE = "This backup is corrupt or incomplete. Copy it again or use another backup."
-
-
 def _read_header(raw: BinaryIO) -> tuple[BackupInfo, bytes, dict[str, Any]]:
     if raw.read(len(MAGIC)) != MAGIC:
         raise InvalidInputError("This file was not created by `coopnode backup`, or was created by a newer version.")
@@ -238,8 +240,8 @@ def _read_header(raw: BinaryIO) -> tuple[BackupInfo, bytes, dict[str, Any]]:
             str(header["name"]),
             str(header["member"]),
             str(header["coop"]),
-            int(header["made_ms"]),
-            header["sealed"] is True,
+            int(header["created_at_ms"]),
+            header["encrypted"] is True,
         )
         datetime.fromtimestamp(
             info.created_at_ms / 1_000, UTC

@@ -23,7 +23,7 @@ from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.importers import operations as import_operations
 from coopnode.inventory.importers import round_trip
-from coopnode.node import backup_operations
+from coopnode.node import operations as node_operations
 from coopnode.p2p.messaging.handlers import MESSAGE_HANDLERS
 from coopnode.sales.discounts import operations as discount_operations
 from coopnode.sales.group_buys import operations as group_buy_operations
@@ -64,7 +64,7 @@ OPERATIONS: Mapping[str, LegacyOperation | RpcOperation] = {
         *round_trip.OPERATIONS,
         *inventory_operations.OPERATIONS,
         *reorder.OPERATIONS,
-        *backup_operations.OPERATIONS,
+        *node_operations.OPERATIONS,
         *discount_operations.OPERATIONS,
         *group_buy_operations.OPERATIONS,
         *invoice_operations.OPERATIONS,

@@ -25,7 +25,7 @@ from coopnode.common.rpc import RpcRequest, get_operation_name
 from coopnode.core.context import NodeContext
 from coopnode.core.ingest.pipeline import IngestResult
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.inventory import image_gc
 from coopnode.inventory.feeds import FeedScheduler
 from coopnode.node import (
@@ -321,10 +321,10 @@ class NodeRuntime:
             await self.start_coop_services()
 
     async def halt_publishing(self, reason: str, instance: bytes | None) -> None:
-        """Stop publishing because a duplicate node with this `instance` was detected."""
+        """Stop publishing because a duplicate node with this `instance` was detected. `reason` is logged."""
         if self.context.publisher.phase is not PublisherPhase.HALTED:
             log.warning("publishing halted: %s", reason)
-        await self.write(self.context.publisher.halt, reason, instance)
+        await self.write(self.context.publisher.halt, HaltReason.DUPLICATE_NODE, instance)
 
     async def ingest_head(self, data: bytes, connection: PeerConnection) -> SignedHead | None:
         """Ingest a head from a response. Return it if it is the latest and may be fetched."""

@@ -19,6 +19,7 @@ from coopnode.common.errors import NodeError
 from coopnode.core import keystore
 from coopnode.node import backup
 from coopnode.node.hosting import archive
+from coopnode.node.rpc_schemas import BackupSource
 from coopnode.storage import StorageError, snapshot, versions
 from coopnode.storage.engines import open_read_only
 
@@ -98,9 +99,9 @@ def _create_backup(data_dir: DataDirectory, url: str, member_id: bytes, env: Env
         log.info("backing up the node before upgrading to %s; this can take minutes", __version__)
         if not url:
             _link_or_copy(data_dir.database, data_dir.database_copy)
-        node_info = {"name": config.load_config(data_dir.config).name, "member": member_id.hex(), "coop": ""}
+        source = BackupSource(config.load_config(data_dir.config).name, member_id.hex(), coop="")
         file = data_dir.path / f"{UPGRADE_BACKUP_PREFIX}{backup.format_timestamp(env.now_ms())}.backup"
-        backup.write_backup(data_dir, node_info, file, env, None)
+        backup.write_backup(data_dir, source, file, env, None)
     except (OSError, StorageError, NodeError) as error:
         log.warning("backup before the upgrade to %s failed: %s", __version__, error)
         return None, "it could not be written to disk"

@@ -19,12 +19,13 @@ from aiohttp import web
 
 from coopnode.catalog import barcode_lookup
 from coopnode.catalog.queries import CatalogCache, CatalogReader
+from coopnode.catalog.rpc_schemas import SearchListings
+from coopnode.catalog.schemas import ListingSearchResponse
 from coopnode.catalog.search_service import SearchService
 from coopnode.common.data_dir import DataDirectory, write_durably
 from coopnode.common.errors import NodeError, NotFoundError
 from coopnode.common.rpc import RpcRequest, get_operation_name, parse_request
 from coopnode.common.schemas import Json
-from coopnode.core.context import NodeContext
 from coopnode.governance import audit
 from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import CreatedInvitation, CreateInvitation, JoinCoop, JoinResult
@@ -33,11 +34,31 @@ from coopnode.inventory.feeds.run_log import FeedTrigger
 from coopnode.node.hosting.supervisor import TenantSupervisor
 from coopnode.node.notifications import scheduler
 from coopnode.node.registry import require_operation
+from coopnode.node.rpc_schemas import (
+    Acknowledgment,
+    CreateLoginLink,
+    GetStatus,
+    GetSyncReport,
+    InviteTenant,
+    ListPeers,
+    LoginLink,
+    NodeStatus,
+    NotificationTestReport,
+    PeerList,
+    RestartNode,
+    RuntimeStatus,
+    SendTestNotification,
+    StartSync,
+    StartSyncResult,
+    StartTenant,
+    StopNode,
+    StopTenant,
+    SyncReport,
+    TenantInvitation,
+)
 from coopnode.node.runtime import NodeRuntime
-from coopnode.p2p.sync import progress
 from coopnode.p2p.sync.ballots import fetch_ballots
 from coopnode.p2p.sync.on_demand import OnDemandSync
-from coopnode.p2p.sync.progress import StreamSyncProgress, SyncProgressTotals
 from coopnode.shopping.schemas import ListMatchRequest
 from coopnode.storage import StorageError, Transaction
 from coopnode.web.api import shopping
@@ -78,34 +99,34 @@ class ControlServer:
         self._manual_sync: OnDemandSync | None = None
         self._node_operations: dict[type[RpcRequest[Any]], Callable[[Any], Awaitable[object]]] = {
             # Catalog
+            SearchListings: self._search,
             # Shopping
             # Governance
             JoinCoop: self._join_coop,
             CreateInvitation: self._create_invitation,
             # Feeds
             # Node
+            GetStatus: self._get_status,
+            ListPeers: self._list_peers,
+            StartSync: self._start_sync,
+            GetSyncReport: self._get_sync_report,
+            CreateLoginLink: self._create_login_link,
+            SendTestNotification: self._send_test_notification,
+            InviteTenant: self._invite_tenant,
+            StartTenant: self._start_tenant,
+            StopTenant: self._stop_tenant,
+            StopNode: self._request_stop,
+            RestartNode: self._request_restart,
         }
         self._handlers: dict[str, Callable[..., Awaitable[Json]]] = {
-            "search": self._search,
             "shopping_list.match": self._match_shopping_list,
             "shopping_list.plan": self._plan_shopping_trip,
-            "peers": self._list_peers,
-            "status": self._get_status,
             "minutes.verify": self._verify_chain,
-            "sync.begin": self._start_sync,
-            "sync.show": self._get_sync_status,
-            "login": self._create_login_link,
-            "notify": self._send_test_notification,
             "feed.add": self._add_feed,
             "feed.run": self._run_feed,
             "feed.accept": self._accept_feed,
             "feed.sold": self._record_feed_sale,
             "stock.known": self._look_up_gtin,
-            "host.invite": self._invite_tenant,
-            "host.start": self._start_tenant,
-            "host.stop": self._stop_tenant,
-            "stop": self._request_stop,
-            "restart": self._request_restart,
         }
 
     async def start(self, data_dir: DataDirectory) -> None:
@@ -162,14 +183,16 @@ class ControlServer:
 
     # Operations that need more than a transaction
 
-    async def _search(self, text: str, limit: int = 20, offset: int = 0) -> Json:
-        node = self._node
-        forwarded = await listings.search_remote(node, self._cache, text, min(limit, MAX_LIMIT), offset)
-        if forwarded is not None:
-            return forwarded
-        return await node.read(
-            lambda tx: listings.search_local(node, CatalogReader(tx, node.context, self._cache), text, limit, offset)
-        )
+    async def _search(self, request: SearchListings) -> ListingSearchResponse:
+        node, text, limit, offset = self._node, request.text, request.limit, request.offset
+        page = await listings.search_remote(node, self._cache, text, min(limit, MAX_LIMIT), offset)
+        if page is None:
+            page = await node.read(
+                lambda tx: listings.search_local(
+                    node, CatalogReader(tx, node.context, self._cache), text, limit, offset
+                )
+            )
+        return msgspec.convert(page, ListingSearchResponse)
 
     async def _match_shopping_list(self, **arguments: Any) -> Json:
         body = await shopping.parse_member_request(self._node, self._cache, arguments, ListMatchRequest)
@@ -183,86 +206,50 @@ class ControlServer:
             self._node, self._cache, self._shopping, body, self._node.context.member_id
         )
 
-    async def _list_peers(self) -> Json:
-        return {
-            "peers": await list_connected_peers(self._node),
-            "addresses": await self._node.read(_list_peer_addresses),
-            **await self._get_peer_status(),
-        }
+    async def _list_peers(self, request: ListPeers) -> PeerList:
+        return await peer_status.list_peers(self._node)
 
-    async def _get_status(self) -> Json:
-        result, _ = await self._node.read(founding.show_status, self._node.context)
-        connections = self._node.gossiper.get_connections()
-        fetching = await self._node.sync_scheduler.get_progress()
-        last_change = await self._node.read(lambda tx: tx.catalogs.get_last_change_seq())
-        return {
-            **result,
-            "url": self._node.url,
-            "peers": len(connections),
-            "fetching": await self._format_sync_progress(fetching),
-            "totals": _format_totals(progress.sum_progress(fetching)),
-            "forwarded": dict(self._node.forwarder.counts),
-            "searchable": self._node.indexer.searchable_seq >= last_change,
-            **await self._get_peer_status(),
-            "vitals": await self._metrics.to_json(),
-        }
-
-    async def _get_peer_status(self) -> Json:
+    async def _get_status(self, request: GetStatus) -> NodeStatus:
         node = self._node
-        snapshot = peer_status.take_snapshot(node)
-        return await node.read(
-            lambda tx: peer_status.format_peer_status(snapshot, node, CatalogReader(tx, node.context))
+        status = await node.execute(request)
+        transfers = await peer_status.format_transfers(node, await node.sync_scheduler.get_progress())
+        last_change_seq = await node.read(lambda tx: tx.catalogs.get_last_change_seq())
+        status.runtime = RuntimeStatus(
+            url=node.url,
+            is_searchable=node.indexer.searchable_seq >= last_change_seq,
+            warnings=await self._metrics.list_warnings(),
+            transfers=transfers,
+            forwarded_queries=dict(node.forwarder.counts),
+            restrictions=await peer_status.get_restrictions(node),
+            metrics=await self._metrics.collect(),
         )
+        return status
 
-    async def _start_sync(self) -> Json:
+    async def _start_sync(self, request: StartSync) -> StartSyncResult:
         """Start syncing with all connected peers. Needs no transaction: incoming data is ingested as usual."""
         membership = self._node.context.require_membership()
         if self._manual_sync is not None:
             self._manual_sync.stop()
         self._manual_sync = OnDemandSync(self._node, self._node.gossiper, self._node.sync_scheduler)
         others = sum(member_id != self._node.context.member_id for member_id in membership.roster.active)
-        return {"asked": self._manual_sync.start(), "others": others}
+        return StartSyncResult(peers_contacted=self._manual_sync.start(), other_members=others)
 
-    async def _get_sync_status(self) -> Json:
+    async def _get_sync_report(self, request: GetSyncReport) -> SyncReport:
         if self._manual_sync is None:
             raise NodeError("No sync has been started. Run `coopnode sync` to sync with the other members.")
         status = await self._manual_sync.get_status()
-        names = await self._node.read(
-            _get_member_names, self._node.context, [head.stream.member_id for head in status.missing_heads]
+        member_ids = [head.stream.member_id for head in status.missing_heads]
+        return SyncReport(
+            peers_contacted=status.peers_contacted,
+            peers_synced=status.peers_synced,
+            peers_failed=status.peers_failed,
+            records_in=status.records_in,
+            bytes_in=status.bytes_in,
+            transfers=await peer_status.format_transfers(self._node, status.streams),
+            unavailable_catalogs=await peer_status.get_member_names(self._node, member_ids),
+            is_catch_up_finished=status.is_catch_up_finished,
+            is_in_sync=status.is_in_sync,
         )
-        return {
-            "asked": status.peers_contacted,
-            "answered": status.peers_synced,
-            "failed": status.peers_failed,
-            "records_in": status.records_in,
-            "bytes_in": status.bytes_in,
-            "fetching": await self._format_sync_progress(status.streams),
-            "totals": _format_totals(status.totals),
-            "lacking": names,
-            "heard_out": status.is_catch_up_finished,
-            "in_step": status.is_in_sync,
-        }
-
-    async def _format_sync_progress(self, streams: list[StreamSyncProgress]) -> list[Json]:
-        names = await self._node.read(
-            _get_member_names, self._node.context, [entry.stream.member_id for entry in streams]
-        )
-        return [
-            {
-                "member": entry.stream.member_id.hex(),
-                "name": name,
-                "stream": entry.stream.number,
-                "records": entry.records,
-                "done": entry.synced_records,
-                "missing": entry.missing,
-                "bytes_in": entry.bytes_in,
-                "peers": entry.peers,
-                "rate": round(entry.rate),
-                "remaining_s": entry.remaining_s,
-                "under_way": entry.is_active,
-            }
-            for entry, name in zip(streams, names, strict=True)
-        ]
 
     async def _join_coop(self, request: JoinCoop) -> JoinResult:
         result = await founding.join_coop(self._node.context, request)
@@ -273,16 +260,15 @@ class ControlServer:
         request.endpoints = request.endpoints or list(self._node.contact_urls)
         return await self._node.execute(request)
 
-    async def _create_login_link(self) -> Json:
+    async def _create_login_link(self, request: CreateLoginLink) -> LoginLink:
         """Create an admin login link. Access to this socket already grants full control."""
         token = await self._node.write(sessions.create_login_token, self._node.context.env)
         base_urls = dict.fromkeys((self._node.local_url, self._node.context.config.public_url.rstrip("/")))
         urls = [f"{base_url}/login/{token}" for base_url in base_urls if base_url]
-        return {"urls": urls, "minutes": sessions.LOGIN_LINK_TTL_MS // sessions.MINUTE_MS}
+        return LoginLink(urls, sessions.LOGIN_LINK_TTL_MS // sessions.MINUTE_MS)
 
-    async def _send_test_notification(self) -> Json:
-        """Send the operator a test notification on every configured channel."""
-        return {"ways": await scheduler.send_test_notification(self._node)}
+    async def _send_test_notification(self, request: SendTestNotification) -> NotificationTestReport:
+        return NotificationTestReport(await scheduler.send_test_notification(self._node))
 
     async def _look_up_gtin(self, gtin: str) -> Json:
         """Return what other members publish about the product with this barcode."""
@@ -337,74 +323,26 @@ class ControlServer:
             report = await node.read(audit.audit_chain, node.context)
         return report.to_json()
 
-    async def _invite_tenant(self) -> Json:
-        """Create an invitation for a tenant, with endpoints that still work after the tenant moves elsewhere."""
+    async def _invite_tenant(self, request: InviteTenant) -> TenantInvitation:
         urls = dict.fromkeys([*self._node.contact_urls, self._node.local_url])
-        return msgspec.structs.asdict(await self._create_invitation(CreateInvitation(days=1, endpoints=list(urls))))
+        result = await self._create_invitation(CreateInvitation(days=1, endpoints=list(urls)))
+        return TenantInvitation(result.invitation)
 
-    async def _start_tenant(self, name: str, passphrase: str | None = None) -> Json:
-        """Start a tenant's node if it is allowed to run here."""
-        seller = await self._supervisor.start_tenant(name, passphrase)
-        return {"name": name, "member": seller.member}
+    async def _start_tenant(self, request: StartTenant) -> Acknowledgment:
+        await self._supervisor.start_tenant(request.name, request.passphrase)
+        return Acknowledgment()
 
-    async def _stop_tenant(self, name: str) -> Json:
-        await self._supervisor.stop_tenant(name)
-        return {"name": name}
+    async def _stop_tenant(self, request: StopTenant) -> Acknowledgment:
+        await self._supervisor.stop_tenant(request.name)
+        return Acknowledgment()
 
-    async def _request_stop(self) -> Json:
+    async def _request_stop(self, request: StopNode) -> Acknowledgment:
         self._shutdown.stop()
-        return {"stopping": True}
+        return Acknowledgment()
 
-    async def _request_restart(self) -> Json:
+    async def _request_restart(self, request: RestartNode) -> Acknowledgment:
         self._shutdown.restart()
-        return {"restarting": True}
-
-
-async def list_connected_peers(node: NodeRuntime) -> list[Json]:
-    """Return the open peer connections."""
-    connections = sorted(node.gossiper.get_connections().items())
-    names = await node.read(_get_member_names, node.context, [member_id for member_id, _ in connections])
-    return [
-        {
-            "member": member_id.hex(),
-            "name": name,
-            "url": connection.url,
-            "replica": connection.replica.value,
-            "since_ms": connection.opened_ms,
-            "bytes_in": connection.bytes_in,
-            "bytes_out": connection.bytes_out,
-            "queued": node.gossiper.broadcaster.get_queue_length(connection),
-        }
-        for (member_id, connection), name in zip(connections, names, strict=True)
-    ]
-
-
-def _format_totals(totals: SyncProgressTotals) -> Json:
-    return {
-        "streams": totals.streams,
-        "under_way": totals.active_streams,
-        "records": totals.records,
-        "missing": totals.missing,
-        "bytes_in": totals.bytes_in,
-        "rate": round(totals.rate),
-        "remaining_s": totals.remaining_s,
-    }
-
-
-def _get_member_names(tx: Transaction, context: NodeContext, member_ids: list[bytes]) -> list[str]:
-    catalog = CatalogReader(tx, context)
-    return [catalog.get_member_name(member_id) for member_id in member_ids]
-
-
-def _list_peer_addresses(tx: Transaction) -> list[Json]:
-    return [
-        {
-            "url": address.url,
-            "member": None if address.member_id is None else address.member_id.hex(),
-            "source": address.source,
-        }
-        for address in tx.peers.list_addresses()
-    ]
+        return Acknowledgment()
 
 
 def _msgpack_response(value: object, *, status: int) -> web.Response:

@@ -8,11 +8,11 @@ tests:
     input_series:
       - { series: 'up{job="coopnode"}', values: "1x60" }
       - { series: coopnode_ready, values: "1x60" }
-      - { series: coopnode_links, values: "3x60" }
+      - { series: coopnode_connected_peers, values: "3x60" }
       - { series: coopnode_members, values: "4x60" }
       - { series: coopnode_disk_free_bytes, values: "50e9x60" }
-      - { series: 'coopnode_requests_total{instance="a",status="200"}', values: "0+60x60" }
-      - { series: 'coopnode_requests_total{instance="a",status="503"}', values: "0+1x60" }
+      - { series: 'coopnode_http_requests_total{instance="a",status="200"}', values: "0+60x60" }
+      - { series: 'coopnode_http_requests_total{instance="a",status="503"}', values: "0+1x60" }
     alert_rule_test:
       - { eval_time: 1h, alertname: NodeDown }
       - { eval_time: 1h, alertname: NodeNotReady }
@@ -24,11 +24,11 @@ tests:
     interval: 1m
     input_series:
       - { series: coopnode_ready, values: "0x60" }
-      - { series: coopnode_links, values: "0x60" }
+      - { series: coopnode_connected_peers, values: "0x60" }
       - { series: coopnode_members, values: "4x60" }
       - { series: coopnode_disk_free_bytes, values: "50e9-1e9x48 2e9x12" }
-      - { series: 'coopnode_requests_total{instance="a",status="200"}', values: "0+60x60" }
-      - { series: 'coopnode_requests_total{instance="a",status="500"}', values: "0+6x60" }
+      - { series: 'coopnode_http_requests_total{instance="a",status="200"}', values: "0+60x60" }
+      - { series: 'coopnode_http_requests_total{instance="a",status="500"}', values: "0+6x60" }
     promql_expr_test:
       - expr: count(ALERTS{alertstate="firing"}) by (alertname)
         eval_time: 50m

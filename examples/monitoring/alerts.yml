@@ -30,7 +30,7 @@ groups:
           advice: Free some space. A node with a full disk takes no orders; it goes on by itself when there is room.
 
       - alert: NodeAlone
-        expr: coopnode_links == 0 and coopnode_members > 1
+        expr: coopnode_connected_peers == 0 and coopnode_members > 1
         for: 30m
         labels: { severity: ticket }
         annotations:
@@ -39,8 +39,8 @@ groups:
 
       - alert: ErrorsForBuyers
         expr: >
-          sum by (instance) (rate(coopnode_requests_total{status=~"5.."}[10m]))
-          / sum by (instance) (rate(coopnode_requests_total[10m])) > 0.05
+          sum by (instance) (rate(coopnode_http_requests_total{status=~"5.."}[10m]))
+          / sum by (instance) (rate(coopnode_http_requests_total[10m])) > 0.05
         for: 10m
         labels: { severity: page }
         annotations:
@@ -50,7 +50,7 @@ groups:
       - alert: SlowSearches
         expr: >
           histogram_quantile(0.95,
-          sum by (instance, le) (rate(coopnode_request_seconds_bucket{kind="search"}[10m]))) > 1
+          sum by (instance, le) (rate(coopnode_http_request_duration_seconds_bucket{kind="search"}[10m]))) > 1
         for: 15m
         labels: { severity: ticket }
         annotations:
@@ -58,7 +58,7 @@ groups:
           advice: Raise the setting `workers` if the machine has cores left.
 
       - alert: SearchesBehind
-        expr: coopnode_index_age_seconds > 300
+        expr: coopnode_search_index_lag_seconds > 300
         for: 10m
         labels: { severity: ticket }
         annotations:
@@ -66,7 +66,7 @@ groups:
           advice: "After a large import this passes. Else look at the log, and run `coopnode doctor`."
 
       - alert: LettersDoNotArrive
-        expr: coopnode_oldest_letter_seconds > 2 * 86400
+        expr: coopnode_outbox_oldest_message_age_seconds > 2 * 86400
         for: 1h
         labels: { severity: ticket }
         annotations:
@@ -74,7 +74,7 @@ groups:
           advice: "`coopnode outbox` shows for whom it is. Call that member: its node may be off."
 
       - alert: OrdersWait
-        expr: min_over_time(coopnode_orders_waiting[1d]) > 0
+        expr: min_over_time(coopnode_orders_awaiting_action[1d]) > 0
         for: 5m
         labels: { severity: ticket }
         annotations:
@@ -82,7 +82,7 @@ groups:
           advice: Open the page of your orders.
 
       - alert: BallotMissing
-        expr: coopnode_votes_waiting > 0
+        expr: coopnode_polls_awaiting_ballot > 0
         for: 1d
         labels: { severity: ticket }
         annotations:

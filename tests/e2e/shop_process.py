@@ -196,7 +196,9 @@ def create_coop_with_cli(shops: list[ShopProcess]) -> None:
     for shop in shops:
         wait_until(lambda shop=shop: shop.get_status()["is_member"], f"{shop.home.name} to be admitted")  # type: ignore[misc]
     for shop in shops:
-        wait_until(lambda shop=shop: shop.get_status()["publishing"] == "ready", f"{shop.home.name} to be ready")  # type: ignore[misc]
+        wait_until(
+            lambda shop=shop: shop.get_status()["publication"]["state"] == "ready", f"{shop.home.name} to be ready"
+        )  # type: ignore[misc]
 
 
 def start_all(shops: list[ShopProcess]) -> None:
@@ -215,7 +217,9 @@ def create_coop(shops: list[ShopProcess]) -> None:
     with ThreadPoolExecutor(max(1, len(others))) as pool:
         list(pool.map(lambda shop: shop.rpc("coop.join", invitation=invitation), others))
     for shop in shops:
-        wait_until(lambda shop=shop: shop.rpc("status")["publishing"] == "ready", f"{shop.home.name} to be ready")  # type: ignore[misc]
+        wait_until(
+            lambda shop=shop: shop.rpc("status")["publication"]["state"] == "ready", f"{shop.home.name} to be ready"
+        )  # type: ignore[misc]
 
 
 def wait_for_sync(shops: list[ShopProcess]) -> None:

@@ -56,7 +56,7 @@ async def test_multi_seller_checkout_with_consolidated_delivery(
         set_up_seller(shop)
     wait_for_relays(shops, 3)
     wait_for_sync(shops)
-    url = mill.rpc("status")["url"]
+    url = mill.rpc("status")["runtime"]["url"]
     corner.stop()
 
     page = await browser.new_page()

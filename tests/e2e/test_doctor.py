@@ -20,8 +20,10 @@ def test_repair_recovers_chain_and_all_catalogs(tmp_path: Path) -> None:
             shop.rpc("stock.add", sku="bread", listing={"title": "Rye bread", "price_minor": 250, "currency": "EUR"})
         before = wait_for_same_roots([anna, bert], 2)
         report = anna.cli_json("doctor")
-        assert report["healthy"], report
-        assert "clock" in {finding["about"] for finding in report["findings"]}, "the clock was not compared with a peer"
+        assert report["is_healthy"], report
+        assert "clock" in {finding["component"] for finding in report["findings"]}, (
+            "the clock was not compared with a peer"
+        )
         anna.stop()
         with sqlite3.connect(anna.home / "node.db") as database:
             for table in ("blocks", "state_snapshot", "chunk_bodies"):
@@ -29,7 +31,7 @@ def test_repair_recovers_chain_and_all_catalogs(tmp_path: Path) -> None:
             database.execute("DELETE FROM meta WHERE name = 'coop_id'")
         database.close()
         repair_report = anna.cli_json("doctor", "--repair")
-        assert repair_report["healthy"], repair_report
+        assert repair_report["is_healthy"], repair_report
         anna.start()
         assert wait_for_same_roots([anna, bert], 2) == before
     finally:

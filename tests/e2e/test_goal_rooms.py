@@ -118,7 +118,7 @@ async def test_goal_room_from_rfq_to_testimonial(start_shops: StartShops, browse
     page.set_default_timeout(20_000)
     await page.goto(bakery.rpc("login")["urls"][0])
     await page.get_by_role("button", name="Log in on this browser").click()
-    url = bakery.rpc("status")["url"]
+    url = bakery.rpc("status")["runtime"]["url"]
     await page.goto(f"{url}/rfqs")
     await page.get_by_label("What are you looking for?").fill("less energy")
     await page.get_by_label("Purpose").fill("Halve the energy bill of our ovens")

@@ -87,16 +87,16 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     assert all(url.startswith("/at/mill/") for url in browser.links), browser.links
     assert {cookie.path for cookie in browser.jar} == {"/at/mill"}
     hosted = ShopProcess(host.home / "hosted" / "mill")
-    wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the hosted seller to be admitted")
+    wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the hosted seller to be admitted")
     browser.open("/at/mill/admin/stock/product")
     browser.submit_form("/admin/stock/product", sku="P1", title="Blue jug", price="18.50", currency="EUR", quantity="3")
     (jug,) = wait_until(lambda: search_listings(other, "jug"), "the other member to receive the jug")
     assert jug["member"] == tenant["member"]
     assert jug["member_name"] == "Mill Street Pottery"
     (row,) = host.cli_json("host", "list")["sellers"]
-    assert (row["standing"], row["is_member"]) == ("open", True)
+    assert (row["status"], row["is_member"]) == ("active", True)
 
-    epoch = hosted.rpc("status")["own_head"]["epoch"]
+    epoch = hosted.rpc("status")["published_version"]["epoch"]
     file = tmp_path / "mill.coopnode"
     code = host.cli_json("host", "export", "mill", str(file))["code"]
     assert "has moved" in host.try_cli("host", "start", "mill").stderr
@@ -107,7 +107,7 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     imported = other.cli_json("host", "import", str(file), "pottery", "--code", code)
     assert imported["member"] == tenant["member"]
     hosted = ShopProcess(other.home / "hosted" / "pottery")
-    wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the seller to resume on the new host")
+    wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the seller to resume on the new host")
     assert browser.open(imported["url"]), "the new host does not serve the admin pages"
     file = tmp_path / "pottery.coopnode"
     code = other.cli_json("host", "export", "pottery", str(file))["code"]
@@ -117,14 +117,19 @@ def test_hosted_seller_migrates_to_other_host_and_own_node(
     self_hosted.write_settings(discovery="false")
     try:
         self_hosted.start()
-        wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to resume on their own node")
+        wait_until(
+            lambda: self_hosted.rpc("status")["publication"]["state"] == "ready",
+            "the seller to resume on their own node",
+        )
         assert self_hosted.rpc("status")["member"] == tenant["member"]
         self_hosted.cli("stock", "add", "P2", "Green jug", "--price", "19.50")
         wait_until(lambda: len(search_listings(other, "jug")) == 2, "the other member to receive the second jug")
-        assert self_hosted.rpc("status")["own_head"]["epoch"] == epoch + 2, "each migration must start a new epoch"
+        assert self_hosted.rpc("status")["published_version"]["epoch"] == epoch + 2, (
+            "each migration must start a new epoch"
+        )
         host.stop()
         host.start()
-        assert host.cli_json("host", "list")["sellers"][0]["standing"] == "moved"
+        assert host.cli_json("host", "list")["sellers"][0]["status"] == "moved"
         host.cli("host", "remove", "mill")
         assert host.cli_json("host", "list")["sellers"] == []
     finally:
@@ -138,7 +143,7 @@ def test_hosted_seller_exports_shop_without_help_from_host(
     create_coop([host, other])
     tenant = host.cli_json("host", "add", "mill")
     hosted = ShopProcess(host.home / "hosted" / "mill")
-    wait_until(lambda: hosted.rpc("status")["publishing"] == "ready", "the hosted seller to be admitted")
+    wait_until(lambda: hosted.rpc("status")["publication"]["state"] == "ready", "the hosted seller to be admitted")
     hosted.rpc("stock.add", sku="P1", listing={"title": "Blue jug"})
 
     host.kill()
@@ -164,7 +169,10 @@ def test_hosted_seller_exports_shop_without_help_from_host(
         browser.submit_form("/admin/move/close")
     try:
         self_hosted.start()
-        wait_until(lambda: self_hosted.rpc("status")["publishing"] == "ready", "the seller to resume on their own node")
+        wait_until(
+            lambda: self_hosted.rpc("status")["publication"]["state"] == "ready",
+            "the seller to resume on their own node",
+        )
         assert self_hosted.rpc("status")["member"] == tenant["member"]
         assert [listing["sku"] for listing in self_hosted.rpc("stock.list")["articles"]] == ["P1", "P2"], (
             "changes after the export must be recovered"

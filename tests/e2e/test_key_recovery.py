@@ -34,7 +34,7 @@ def test_lost_member_is_recovered_by_rekey_vote(start_shop: Callable[[str], Shop
         for shop in others:
             wait_until(lambda shop=shop: get_proposal_state(shop, poll) == "open", f"the poll at {shop.home.name}")  # type: ignore[misc]
             shop.rpc("vote.cast", proposal=poll, choice="yes")
-        wait_until(lambda: new.rpc("status")["publishing"] == "ready", "the new node to be ready to publish")
+        wait_until(lambda: new.rpc("status")["publication"]["state"] == "ready", "the new node to be ready to publish")
         new.cli("stock", "add", "2", "Rolls", "--price", "0.50")
         assert [listing["sku"] for listing in new.rpc("stock.list")["articles"]] == ["1", "2"]
         wait_for_sync([new, *others])

@@ -38,9 +38,9 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
         new.write_settings(port=str(find_free_port()))
         new.start()
         wait_until(lambda: bert.url in str(new.rpc("peers")["peers"]), "the moved node to find Bert")
-        assert new.get_status()["publishing"] == "waiting", "must not publish before hearing from all peers"
+        assert new.get_status()["publication"]["state"] == "waiting", "must not publish before hearing from all peers"
         cora.start()
-        wait_until(lambda: new.get_status()["publishing"] == "ready", "the moved node to be ready")
+        wait_until(lambda: new.get_status()["publication"]["state"] == "ready", "the moved node to be ready")
         wait_until(
             lambda: new.get("/api/v1/listings?q=backup")["total"] == 1, "changes since the backup to be recovered"
         )
@@ -52,7 +52,9 @@ def test_migrated_node_keeps_its_peers(start_shop: Callable[[str], ShopProcess],
 
         old.start()  # Started by mistake.
         for twin in (old, new):
-            wait_until(lambda twin=twin: twin.status()["publishing"] == "halted", "both duplicates to halt")  # type: ignore[misc]
+            wait_until(
+                lambda twin=twin: twin.get_status()["publication"]["state"] == "halted", "both duplicates to halt"
+            )  # type: ignore[misc]
         stderr = old.try_cli("status").stderr
         assert "another node" in stderr
         assert "run `coopnode takeover` on the other" in stderr

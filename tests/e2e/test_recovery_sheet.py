@@ -42,7 +42,7 @@ def test_recovery_key_from_sheet_restores_member(start_shop: Callable[[str], Sho
         )
         assert "Next: `coopnode run`" in result.stdout, result.output
         anna.start()
-        wait_until(lambda: anna.rpc("status")["publishing"] == "ready", "the new node to be ready to publish")
+        wait_until(lambda: anna.rpc("status")["publication"]["state"] == "ready", "the new node to be ready to publish")
         anna.rpc("stock.add", sku="2", listing={"title": "Rolls"})
         assert [listing["sku"] for listing in anna.rpc("stock.list")["articles"]] == ["1", "2"]
         assert anna.rpc("status")["member"] == member

@@ -144,14 +144,14 @@ def test_node_restored_from_old_copy_publishes_without_fork(start_shop: StartSho
     victim.start()
     victim.cli("stock", "add", "NEW-1", "Sold since the backup")
     wait_until(lambda: shops[0].get("/api/v1/listings?q=backup")["total"] == 1, "the new listing to arrive")
-    epoch_before = victim.get_status()["own_head"]["epoch"]
+    epoch_before = victim.get_status()["published_version"]["epoch"]
     victim.kill()
     shutil.rmtree(victim.home)
     shutil.copytree(tmp_path / "backup", victim.home)
 
     victim.start()
-    wait_until(lambda: victim.get_status()["publishing"] == "ready", "the restored node to be ready")
-    assert victim.get_status()["own_head"]["epoch"] == epoch_before + 1
+    wait_until(lambda: victim.get_status()["publication"]["state"] == "ready", "the restored node to be ready")
+    assert victim.get_status()["published_version"]["epoch"] == epoch_before + 1
     victim.cli("stock", "set", "S000001", "99")
     wait_until(
         lambda: shops[0].get(f"/api/v1/listings/{member}/S000001")["stock"][0]["quantity"] == "99",
@@ -160,7 +160,7 @@ def test_node_restored_from_old_copy_publishes_without_fork(start_shop: StartSho
     # Nothing that a peer had is lost, and no node has seen two heads with the same version.
     assert victim.get(f"/api/v1/listings/{member}/NEW-1")["title"] == "Sold since the backup"
     wait_for_same_roots([shops[0], shops[1], victim], 3)
-    assert [shop.get_status()["contradictions"] for shop in shops] == [0, 0, 0]
+    assert [shop.get_status()["equivocations"] for shop in shops] == [0, 0, 0]
 
 
 @pytest.mark.on_file
@@ -175,11 +175,11 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
     duplicate = ShopProcess(tmp_path / "twin")
     shutil.copytree(original.home, duplicate.home)
     original.start()
-    wait_until(lambda: original.get_status()["publishing"] == "ready", "the original to be ready")
+    wait_until(lambda: original.get_status()["publication"]["state"] == "ready", "the original to be ready")
     duplicate.start()
     try:
-        wait_until(lambda: original.get_status()["publishing"] == "halted", "the original to halt")
-        wait_until(lambda: duplicate.get_status()["publishing"] == "halted", "the duplicate to halt")
+        wait_until(lambda: original.get_status()["publication"]["state"] == "halted", "the original to halt")
+        wait_until(lambda: duplicate.get_status()["publication"]["state"] == "halted", "the duplicate to halt")
         result = original.try_cli("vote", "propose", "May I?")
         assert result.returncode == 1
         assert "takeover" in result.stderr
@@ -187,12 +187,12 @@ def test_duplicate_nodes_halt_until_takeover(start_shop: StartShop, tmp_path: Pa
     finally:
         duplicate.kill()
     original.cli("takeover")
-    wait_until(lambda: original.get_status()["publishing"] == "ready", "the original to resume")
+    wait_until(lambda: original.get_status()["publication"]["state"] == "ready", "the original to resume")
     wait_until(
         lambda: shops[0].get(f"/api/v1/listings/{member}/S000002")["stock"][0]["quantity"] == "41",
         "the queued update to arrive",
     )
-    assert [shop.get_status()["contradictions"] for shop in shops] == [0, 0, 0]
+    assert [shop.get_status()["equivocations"] for shop in shops] == [0, 0, 0]
 
 
 def test_join_rejects_truncated_invitation_and_second_join(start_shop: StartShop) -> None:

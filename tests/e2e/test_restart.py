@@ -89,4 +89,4 @@ def test_restart_applies_valid_settings_and_rejects_invalid(start_shop: Callable
     assert shop.cli_json("restart")["url"] == f"http://127.0.0.1:{port}"
     (shop.home / "config.toml").write_text("port = 'none'\n")
     assert "port" in shop.try_cli("restart").stderr
-    assert shop.rpc("status")["url"] == f"http://127.0.0.1:{port}", "the node must keep running"
+    assert shop.rpc("status")["runtime"]["url"] == f"http://127.0.0.1:{port}", "the node must keep running"

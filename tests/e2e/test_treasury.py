@@ -102,7 +102,7 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
 
     page = await browser.new_page()
     page.set_default_timeout(20_000)
-    await buy_in_storefront(page, corner.rpc("status")["url"], "Flour", "Butter")
+    await buy_in_storefront(page, corner.rpc("status")["runtime"]["url"], "Flour", "Butter")
     wait_until(lambda: list_sales(mill) and list_sales(dairy), "the orders to reach their sellers")
     assert [row["commission"]["amount"]["minor"] for row in (*list_sales(mill), *list_sales(dairy))] == [1_000, 2_000]
 
@@ -141,6 +141,6 @@ async def test_all_nodes_agree_on_fees_and_patronage_refunds(
     assert members["buyer"]["patronage_refund"]["minor"] == members["mill"]["patronage_refund"]["minor"] > 0
 
     for shop in shops:
-        await page.goto(shop.rpc("status")["url"])
+        await page.goto(shop.rpc("status")["runtime"]["url"])
         await expect(page.get_by_text(SPONSOR)).to_be_visible()
     assert "250.00" in run_hledger_balance(treasurer.rpc("treasury.export")["text"])

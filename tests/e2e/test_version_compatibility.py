@@ -147,7 +147,7 @@ def test_mixed_versions_gossip_search_order_and_vote(shops: list[ShopProcess], f
     bert.stop()
     bert.use_source(future_source)
     bert.start()
-    wait_until(lambda: bert.rpc("status")["publishing"] == "ready", "the upgraded node to be ready")
+    wait_until(lambda: bert.rpc("status")["publication"]["state"] == "ready", "the upgraded node to be ready")
     wait_for_sync(shops)
     search_and_order(anna, bert, INITIAL_STOCK - 2)
     hold_vote(bert, shops, "And on Tuesdays?")
@@ -166,7 +166,7 @@ def test_upgrade_can_be_rolled_back(future_source: Path, tmp_path: Path) -> None
 
         bert.use_source(future_source)
         bert.start()
-        wait_until(lambda: bert.rpc("status")["publishing"] == "ready", "the upgraded node to be ready")
+        wait_until(lambda: bert.rpc("status")["publication"]["state"] == "ready", "the upgraded node to be ready")
         bert.cli("stock", "set", "flour", "7")
         wait_for_same_roots(shops, 2)
         bert.stop()
@@ -178,7 +178,7 @@ def test_upgrade_can_be_rolled_back(future_source: Path, tmp_path: Path) -> None
         assert result.stderr.strip().endswith(f"coopnode restore {backup}")
         bert.cli("restore", str(backup))
         bert.start()
-        wait_until(lambda: bert.rpc("status")["publishing"] == "ready", "the rolled-back node to be ready")
+        wait_until(lambda: bert.rpc("status")["publication"]["state"] == "ready", "the rolled-back node to be ready")
         wait_for_same_roots(shops, 2)
         assert get_stock_quantity(bert) == 7, "changes since the backup must be recovered from Anna"
     finally:

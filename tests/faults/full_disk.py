@@ -86,17 +86,17 @@ def run_full_disk_scenario(base: Path, fill: DiskAction, free: DiskAction, *, wi
             raise AssertionError("all writes were acknowledged although the disk is full")
         assert "disk" in message.lower(), message
         bert.cli("stock", "add", "cheese", "Goat cheese", "--price", "4.00")  # Gossiped to anna, who cannot store it.
-        assert any("nothing can be saved" in entry["text"] for entry in anna.rpc("status")["alarms"])
+        assert any("nothing can be saved" in entry["text"] for entry in anna.rpc("status")["alerts"])
         for _ in range(2 * with_restart):
             anna.kill()
             fill(anna)
             anna.start()
-            assert any("disk" in entry["text"] for entry in anna.rpc("status")["alarms"])
+            assert any("disk" in entry["text"] for entry in anna.rpc("status")["alerts"])
         assert anna.get("/api/v1/listings?q=rye")["total"] == 1, "existing listings must remain searchable"
         free(anna)
         wait_for_sync([anna, bert])
         wait_until(lambda: anna.get("/api/v1/listings?q=goat")["total"], "the missed listing to be searchable")
-        wait_until(lambda: not anna.rpc("status")["alarms"], "the alarm to clear")
+        wait_until(lambda: not anna.rpc("status")["alerts"], "the alarm to clear")
         stored = {entry["sku"] for entry in anna.cli_json("stock", "list")["articles"]}
         assert stored == set(acknowledged), f"acknowledged: {acknowledged}; stored: {sorted(stored)}"
     finally:

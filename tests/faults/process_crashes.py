@@ -46,7 +46,7 @@ def kill_processes(
             failures += [f"kill {kills} at point {point}: {failure}" for failure in _find_missing(anna, acknowledged)]
         anna.command_prefix = []
         anna.start()
-        wait_until(lambda: anna.rpc("status")["publishing"] == "ready", "anna to publish again")
+        wait_until(lambda: anna.rpc("status")["publication"]["state"] == "ready", "anna to publish again")
         wait_for_sync([anna, bert])
         wait_until(lambda: all(_has_empty_outbox(shop) for shop in (anna, bert)), "all messages to be delivered")
         if bert.query_count("SELECT count(*) FROM equivocation_evidence"):

@@ -20,9 +20,11 @@ from coopnode.core import keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
 from coopnode.governance.members import keys
-from coopnode.governance.members.rpc_schemas import RecoverKeys, TakeOverPublishing
+from coopnode.governance.members.rpc_schemas import RecoverKeys
 from coopnode.inventory import operations as inventory_operations
-from coopnode.node import backup, backup_operations
+from coopnode.node import backup
+from coopnode.node.operations import snapshot_database
+from coopnode.node.rpc_schemas import SnapshotDatabase, TakeOverPublishing
 from coopnode.protocol.catalog import head as catalog_head
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.records import LISTING
@@ -101,7 +103,7 @@ class RestoreScenario:
         """Back up a running node."""
         folder, core = self.net.get_data_dir(name), self.net[name].context
         with backup.backup_lock(folder):
-            header, _ = core.database.read(backup_operations.snapshot_database, core)
+            header = core.database.read(snapshot_database, core, SnapshotDatabase())
             file = backup.write_backup(
                 folder, header, self.net.path, make_environment(self.net.clock, f"backup {self.count}"), None
             )
@@ -368,19 +370,19 @@ def run_with_processes(folder: Path) -> None:
         anna.kill()
         anna.cli("restore", str(folder / "anna.backup"))
         anna.start()
-        wait_until(lambda: anna.rpc("status")["publishing"] == "ready", "the restored node to be ready")
+        wait_until(lambda: anna.rpc("status")["publication"]["state"] == "ready", "the restored node to be ready")
         _check_stock(anna, 20)
         clone.cli("restore", str(folder / "anna.backup"))
         clone.start()
         nodes = (anna, clone)
         wait_until(
-            lambda: all(node.rpc("status")["publishing"] == "halted" for node in nodes),
+            lambda: all(node.rpc("status")["publication"]["state"] == "halted" for node in nodes),
             "the duplicates to detect each other",
         )
         anna.kill()
         wait_for_sync([clone, *others])  # An operator would take seconds, and a takeover does not wait for peers.
         clone.rpc("takeover")
-        wait_until(lambda: clone.rpc("status")["publishing"] == "ready", "the remaining node to be ready")
+        wait_until(lambda: clone.rpc("status")["publication"]["state"] == "ready", "the remaining node to be ready")
         _check_stock(clone, 20)
         clone.rpc("stock.add", sku="last", listing=FLOUR)
         wait_for_sync([clone, *others])

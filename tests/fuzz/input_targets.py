@@ -208,7 +208,9 @@ _SETTINGS = (
     b'email = "a@b.example"\nsmtp_server = "smtp://b.example"\n',
 )
 _DATABASE_URL = b"postgresql://anna:se%40cret@one:5432,[::1]:5433/hub?sslmode=require&connect_timeout=3"
-_BACKUP = json.dumps({"name": "Mill", "member": _MEMBER, "coop": "", "made_ms": 2**40, "sealed": False}).encode()
+_BACKUP = json.dumps(
+    {"name": "Mill", "member": _MEMBER, "coop": "", "created_at_ms": 2**40, "encrypted": False}
+).encode()
 
 
 def _parse_database_url(text: str) -> None:

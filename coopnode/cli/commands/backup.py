@@ -19,10 +19,11 @@ from coopnode.cli.context import (
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.rpc_schemas import SnapshotDatabase
 
 
 @click.command()
-@click.argument("place", metavar="PATH", type=click.Path(path_type=Path))
+@click.argument("path", type=click.Path(path_type=Path))
 @click.option(
     "--passphrase",
     "encrypt",
@@ -38,7 +39,7 @@ from coopnode.common.errors import InvalidInputError, NodeError
     "coopnode backup --check mill.backup",
 )
 @pass_state
-def backup(state: CliContext, *, place: Path, encrypt: bool, keep: int | None, check: bool, as_json: bool) -> None:
+def backup(state: CliContext, *, path: Path, encrypt: bool, keep: int | None, check: bool, as_json: bool) -> None:
     """Back up this node to a single file, even while it runs.
 
     PATH is a new file, or a directory in which a timestamped file is created.
@@ -46,9 +47,9 @@ def backup(state: CliContext, *, place: Path, encrypt: bool, keep: int | None, c
     if check:
         if encrypt or keep is not None:
             raise InvalidInputError("--check cannot be combined with --passphrase or --keep.")
-        _verify_backup(place, as_json=as_json)
+        _verify_backup(path, as_json=as_json)
         return
-    if keep is not None and not place.is_dir():
+    if keep is not None and not path.is_dir():
         raise InvalidInputError("--keep requires PATH to be a directory.")
     state.data_dir.check_exists()
     from coopnode.common.environment import Environment
@@ -57,7 +58,8 @@ def backup(state: CliContext, *, place: Path, encrypt: bool, keep: int | None, c
 
     passphrase = get_new_passphrase() if encrypt else None
     with node_backup.backup_lock(state.data_dir), state.open_client() as client:
-        file = node_backup.write_backup(state.data_dir, client.call("backup.copy"), place, Environment(), passphrase)
+        source = client.execute(SnapshotDatabase())
+        file = node_backup.write_backup(state.data_dir, source, path, Environment(), passphrase)
     removed = [] if keep is None else node_backup.prune_backups(file, keep)
     if as_json:
         output.print_json({"file": str(file), "bytes": file.stat().st_size, "removed": list(map(str, removed))})
@@ -80,18 +82,20 @@ def _verify_backup(file: Path, *, as_json: bool) -> None:
         file, prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
     )
     if as_json:
-        output.print_json({"name": info.name, "member": info.member, "coop": info.coop, "made_ms": info.created_at_ms})
+        output.print_json(
+            {"name": info.name, "member": info.member, "coop": info.coop, "created_at_ms": info.created_at_ms}
+        )
     else:
         output.print_line(f"Backup is valid: '{info.name}', {info.created_at_text}.")
 
 
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
-@click.argument("folder", metavar="[DIRECTORY]", type=click.Path(path_type=Path, file_okay=False), required=False)
+@click.argument("directory", type=click.Path(path_type=Path, file_okay=False), required=False)
 @json_option
 @with_examples("coopnode restore mill.backup", "coopnode restore mill.backup /srv/mill")
 @pass_state
-def restore(state: CliContext, *, file: Path, folder: Path | None, as_json: bool) -> None:
+def restore(state: CliContext, *, file: Path, directory: Path | None, as_json: bool) -> None:
     """Restore a backup into a data directory.
 
     An existing node is moved aside, not deleted.
@@ -99,14 +103,14 @@ def restore(state: CliContext, *, file: Path, folder: Path | None, as_json: bool
     from coopnode.common.environment import Environment
     from coopnode.node import backup as node_backup
 
-    target = state.data_dir if folder is None else DataDirectory(folder)
+    target = state.data_dir if directory is None else DataDirectory(directory)
     if SocketRpcClient.find(target) is not None:
         raise NodeError("The node in {path} is running. Stop it first: `coopnode stop`.", path=target.path)
     passphrase = prompt_passphrase() if node_backup.read_backup_info(file).is_encrypted else None
     result = node_backup.restore_backup(file, passphrase, target, Environment())
     if as_json:
-        before = None if result.previous_path is None else str(result.previous_path)
-        output.print_json({"folder": str(target.path), "member": result.info.member, "before": before})
+        previous_path = None if result.previous_path is None else str(result.previous_path)
+        output.print_json({"data_dir": str(target.path), "member": result.info.member, "previous_path": previous_path})
         return
     output.print_line(
         f"Restored '{result.info.name}' to {target.path} from the backup of {result.info.created_at_text}."

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import click
-import msgspec
 
 from coopnode.cli import output
 from coopnode.cli.commands import members
@@ -114,7 +113,7 @@ def show_coop(state: CliContext, *, as_json: bool) -> None:
         output.print_json(result)
         return
     output.print_line(f"{result.coop} ({result.coop_id}), latest block {result.block}")
-    output.print_members(msgspec.to_builtins(result.members))
+    output.print_members(result.members)
 
 
 for command in (

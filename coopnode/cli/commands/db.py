@@ -25,12 +25,12 @@ def db() -> None:
 
 
 @db.command()
-@click.argument("to", nargs=-1, required=True, metavar="[FROM] TO")
+@click.argument("backends", nargs=-1, required=True, metavar="[FROM] TO")
 @click.option("--replace", is_flag=True, help="Discard existing node data in the target database.")
 @json_option
 @with_examples("coopnode db migrate postgresql://coopnode@db.example/hub", "coopnode db migrate postgres sqlite")
 @pass_state
-def migrate(state: CliContext, *, to: tuple[str, ...], replace: bool, as_json: bool) -> None:
+def migrate(state: CliContext, *, backends: tuple[str, ...], replace: bool, as_json: bool) -> None:
     """Copy the database to TO, verify it and switch to it.
 
     TO is a postgresql:// URL, `postgres` for the database given by PGDATABASE, PGHOST and PGUSER, or `sqlite` for the
@@ -41,7 +41,7 @@ def migrate(state: CliContext, *, to: tuple[str, ...], replace: bool, as_json: b
     """
     from coopnode.common import config
 
-    *sources, target = to
+    *sources, target = backends
     data_dir, setting = state.data_dir, _resolve_target(target)
     data_dir.check_exists()
     kind = POSTGRES if config.load_config(data_dir.config).store else SQLITE
@@ -52,7 +52,7 @@ def migrate(state: CliContext, *, to: tuple[str, ...], replace: bool, as_json: b
     with data_dir.lock():
         rows, previous_path = migrate_database(data_dir, setting, replace=replace)
     if as_json:
-        output.print_json({"rows": rows, "before": None if previous_path is None else str(previous_path)})
+        output.print_json({"rows": rows, "previous_path": None if previous_path is None else str(previous_path)})
         return
     output.print_line(f"Copied {rows:,} rows and verified all catalogs. Next: `coopnode run`.")
     if previous_path is not None:
@@ -89,7 +89,7 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
         raise InvalidInputError("This node already uses that database.")
     if os.environ.get(f"{config.ENV_PREFIX}STORE") is not None:
         raise NodeError("The database is set by the environment variable COOPNODE_STORE. Unset it first.")
-    staging_path = data_dir.database.with_name("node.db.moving")
+    staging_path = data_dir.database.with_name("node.db.migrating")
     source = open_database(data_dir.database, current_url)
     try:
         source.write(lambda _: None)  # in PostgreSQL this locks out other nodes
@@ -103,7 +103,7 @@ def migrate_database(data_dir: DataDirectory, target_url: str, *, replace: bool)
             target.close()
     finally:
         source.close()
-    previous_path = data_dir.database.with_name("node.db.before")
+    previous_path = data_dir.database.with_name("node.db.previous")
     if not target_url:
         if data_dir.database.exists():
             data_dir.database.replace(previous_path)

@@ -17,10 +17,10 @@ from coopnode.cli.context import with_examples
 @click.command()
 @click.option("--once", is_flag=True, help="Run all checks and exit, with code 0 if they pass.")
 @click.option(
-    "--dir", "folder", type=click.Path(path_type=Path, file_okay=False), help="Directory for the demo's data."
+    "--dir", "directory", type=click.Path(path_type=Path, file_okay=False), help="Directory for the demo's data."
 )
 @with_examples("coopnode demo", "coopnode demo --once")
-def demo(folder: Path | None, *, once: bool) -> None:
+def demo(directory: Path | None, *, once: bool) -> None:
     """Run a demo co-op of five shops on this machine.
 
     Starts five node processes that join by invitation, import stock, search and vote. Without --once they keep running
@@ -34,7 +34,7 @@ def demo(folder: Path | None, *, once: bool) -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.signal(signal.SIGTERM, _raise_interrupt)
     signal.signal(signal.SIGHUP, _raise_interrupt)
-    path = folder if folder is not None else data_dir.get_default_demo_dir()
+    path = directory if directory is not None else data_dir.get_default_demo_dir()
     with data_dir.acquire_demo_dir(path.absolute()):
         scenario = DemoScenario(path.absolute())
         try:

@@ -19,6 +19,7 @@ from coopnode.cli.context import (
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+from coopnode.node.rpc_schemas import GetStatus
 
 if TYPE_CHECKING:
     from coopnode.node.doctor.checks import DoctorReport
@@ -26,16 +27,17 @@ if TYPE_CHECKING:
 
 CHECK_TIMEOUT_S = 60.0
 """Time limit for the database checks."""
-STATUS_LABELS = {"good": "ok", "note": "note", "wrong": "WRONG"}
+STATUS_LABELS = {"error": "ERROR", "note": "note", "ok": "ok"}
+"""Labels by check status, most severe first."""
 
 
 @click.command()
 @click.option("--repair", is_flag=True, help="Repair what can be repaired. The node must be stopped.")
-@click.option("--long", is_flag=True, help="Check the whole database, with no time limit.")
+@click.option("--full", is_flag=True, help="Check the whole database, with no time limit.")
 @json_option
 @with_examples("coopnode doctor", "coopnode doctor --repair")
 @pass_state
-def doctor(state: CliContext, *, repair: bool, long: bool, as_json: bool) -> None:
+def doctor(state: CliContext, *, repair: bool, full: bool, as_json: bool) -> None:
     """Check this node for problems and suggest fixes.
 
     Changes nothing without --repair, and can run while the node is running. Exits with code 1 if a problem is found.
@@ -43,7 +45,7 @@ def doctor(state: CliContext, *, repair: bool, long: bool, as_json: bool) -> Non
     data_dir = state.data_dir
     if not data_dir.database.exists():
         data_dir.check_exists()
-    timeout_s = None if long else CHECK_TIMEOUT_S
+    timeout_s = None if full else CHECK_TIMEOUT_S
     repairs: tuple[str, ...] = ()
     if repair:
         key_passphrase = _get_passphrase(data_dir)
@@ -52,12 +54,12 @@ def doctor(state: CliContext, *, repair: bool, long: bool, as_json: bool) -> Non
         with data_dir.lock():
             repairs = _run_repairs(data_dir, key_passphrase)
     report, findings = _run_checks(data_dir, os.environ.get(PASSPHRASE_ENV_VAR), timeout_s)
-    is_healthy = report.is_healthy and not any(finding.status.value == "wrong" for finding in findings)
+    is_healthy = report.is_healthy and not any(finding.status.value == "error" for finding in findings)
     if as_json:
         output.print_json(
             {
-                "healthy": is_healthy,
-                "done": list(repairs),
+                "is_healthy": is_healthy,
+                "repairs": list(repairs),
                 "findings": [_serialize_finding(finding) for finding in findings],
             }
         )
@@ -100,13 +102,14 @@ def _run_checks(
         findings.append(note_result("node", "The node is not running.", "Start it with `coopnode run`."))
     else:
         try:
-            response = client.call("status")
+            status = client.execute(GetStatus())
         except NodeError as error:
             findings.append(error_result("node", str(error), "Stop it with `coopnode stop`, and start it again."))
         else:
-            findings.append(ok_result("node", f"The node is running at {response['url']}."))
-            findings += [error_result("node", alert["text"], "") for alert in response["alarms"]]
-            findings += [note_result("node", text) for text in response["vitals"]["reasons"]]
+            assert status.runtime is not None
+            findings.append(ok_result("node", f"The node is running at {status.runtime.url}."))
+            findings += [error_result("node", alert.text, "") for alert in status.alerts]
+            findings += [note_result("node", text) for text in status.runtime.warnings]
     try:
         config = config_module.load_config(data_dir.config)
     except NodeError:
@@ -118,17 +121,17 @@ def _run_checks(
 
 def _serialize_finding(finding: CheckResult) -> dict[str, Any]:
     return {
-        "about": finding.component,
-        "state": finding.status.value,
-        "text": finding.message,
+        "component": finding.component,
+        "status": finding.status.value,
+        "message": finding.message,
         "advice": finding.advice,
-        "mends": finding.is_repairable,
+        "is_repairable": finding.is_repairable,
     }
 
 
 def _print_findings(repairs: tuple[str, ...], findings: list[CheckResult], *, is_healthy: bool) -> None:
     for text in repairs:
         output.print_line(text)
-    for finding in sorted(findings, key=lambda finding: ("wrong", "note", "good").index(finding.status.value)):
+    for finding in sorted(findings, key=lambda finding: list(STATUS_LABELS).index(finding.status.value)):
         output.print_line(f"{STATUS_LABELS[finding.status.value]:5}  {finding.message} {finding.advice}".rstrip())
     output.print_line("No problems found." if is_healthy else "Problems found. See the suggested fixes above.")

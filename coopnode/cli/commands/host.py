@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
+from msgspec import Struct, structs
 
 from coopnode.cli import output
 from coopnode.cli.commands.init import create_node, get_new_passphrase, print_recovery_key
@@ -17,6 +18,7 @@ from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pa
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.governance.members.rpc_schemas import JoinCoop
+from coopnode.node.rpc_schemas import CreateLoginLink, GetStatus, InviteTenant, StartTenant, StopTenant
 
 if TYPE_CHECKING:
     from coopnode.node.hosting.tenants import HostedTenant, TenantRegistry
@@ -26,11 +28,26 @@ DEFAULT_MAX_LISTINGS, DEFAULT_MAX_DISK_MB = 10_000, 1_000
 """Duplicated from the hosting package, which is too slow to import for `--help`."""
 _FILE_TYPE = click.Path(path_type=Path, dir_okay=False)
 listings_option = click.option(
-    "--listings", type=click.IntRange(min=1), help=f"Maximum number of listings. Default: {DEFAULT_MAX_LISTINGS}."
+    "--max-listings", type=click.IntRange(min=1), help=f"Maximum number of listings. Default: {DEFAULT_MAX_LISTINGS}."
 )
 disk_option = click.option(
-    "--disk", type=click.IntRange(min=1), help=f"Maximum disk space in MB. Default: {DEFAULT_MAX_DISK_MB}."
+    "--max-disk-mb", type=click.IntRange(min=1), help=f"Maximum disk space in MB. Default: {DEFAULT_MAX_DISK_MB}."
 )
+
+
+class TenantSummary(Struct):
+    """A row of `host list`. The optional fields are None unless the tenant's node is running."""
+
+    seller: str
+    member: str
+    name: str | None
+    status: str
+    is_member: bool | None
+    records: int | None
+    max_listings: int
+    disk_bytes: int
+    max_disk_mb: int
+    memory_bytes: int | None
 
 
 @click.group()
@@ -61,8 +78,8 @@ def add_tenant(
     state: CliContext,
     seller: str,
     name: str | None,
-    listings: int | None,
-    disk: int | None,
+    max_listings: int | None,
+    max_disk_mb: int | None,
     *,
     associate: bool,
     encrypt: bool,
@@ -79,10 +96,10 @@ def add_tenant(
     tenants, client = _load_tenants(state), _require_running_node(state)
     tenants.check_name_available(seller)
     key_passphrase = get_new_passphrase() if encrypt else None
-    invitation = client.call("host.invite")["invitation"]
+    invitation = client.execute(InviteTenant()).invitation
     data_dir = tenants.get_data_dir(seller)
     currency = config.load_config(state.data_dir.config).currency
-    identity = create_node(data_dir, key_passphrase, name=name or seller, currency=currency)
+    node = create_node(data_dir, key_passphrase, name=name or seller, currency=currency)
     try:
         local_client = LocalRpcClient(data_dir, key_passphrase)
         try:
@@ -93,24 +110,29 @@ def add_tenant(
             HostedTenant(
                 seller,
                 data_dir,
-                identity["member"],
-                max_listings=listings or DEFAULT_MAX_LISTINGS,
-                max_disk_mb=disk or DEFAULT_MAX_DISK_MB,
+                node.member,
+                max_listings=max_listings or DEFAULT_MAX_LISTINGS,
+                max_disk_mb=max_disk_mb or DEFAULT_MAX_DISK_MB,
             )
         )
     except BaseException:
         tenants.delete(seller)  # safe to discard: the recovery key has not been shown yet
         raise
-    client.call("host.start", name=seller, passphrase=key_passphrase)
-    response = {**identity, "seller": seller, "state": join_result.state, "admission": join_result.admission}
+    client.execute(StartTenant(seller, key_passphrase))
+    response = {
+        **structs.asdict(node),
+        "seller": seller,
+        "state": join_result.state,
+        "admission": join_result.admission,
+    }
     response |= _create_login_link(tenants.get(seller))
     if as_json:
         output.print_json(response)
         return
-    output.print_line(f"Created a node for '{name or seller}'. Member: {identity['member']}")
+    output.print_line(f"Created a node for '{name or seller}'. Member: {node.member}")
     if join_result.admission == "vote":
         output.print_line("The members will vote on admission. See `coopnode coop applications`.")
-    print_recovery_key(identity["recovery"])
+    print_recovery_key(node.recovery_key)
     output.print_line("Give the key to the seller and do not keep a copy. Also send them this one-time login link:")
     output.print_line()
     output.print_line(f"    {response['url']}")
@@ -122,20 +144,20 @@ def add_tenant(
 @pass_state
 def list_tenants(state: CliContext, *, as_json: bool) -> None:
     """List hosted sellers with status and resource usage."""
-    statuses = [_get_tenant_status(entry) for entry in _load_tenants(state).list_all()]
+    summaries = [_get_tenant_summary(tenant) for tenant in _load_tenants(state).list_all()]
     if as_json:
-        output.print_json({"sellers": statuses})
+        output.print_json({"sellers": summaries})
         return
     rows = [
         (
-            *(entry["seller"], entry["standing"], entry["articles"], entry["max_listings"]),
-            *(output.format_size(entry["disk_bytes"]), f"{entry['max_disk_mb']} MB"),
-            "" if entry["memory_bytes"] is None else output.format_size(entry["memory_bytes"]),
+            *(tenant.seller, tenant.status, tenant.records, tenant.max_listings),
+            *(output.format_size(tenant.disk_bytes), f"{tenant.max_disk_mb} MB"),
+            "" if tenant.memory_bytes is None else output.format_size(tenant.memory_bytes),
         )
-        for entry in statuses
+        for tenant in summaries
     ]
     if rows:
-        output.print_table(("seller", "node", ">records", ">max listings", ">disk", ">max disk", ">memory"), rows)
+        output.print_table(("seller", "status", ">records", ">max listings", ">disk", ">max disk", ">memory"), rows)
     output.print_line(f"{output.pluralize(len(rows), 'seller')} hosted here.")
 
 
@@ -151,7 +173,7 @@ def print_tenant_login(state: CliContext, seller: str, *, as_json: bool) -> None
         output.print_json(response)
     else:
         output.print_line(response["url"])
-        output.print_note(f"For '{seller}' only. Valid for {response['minutes']} minutes.")
+        output.print_note(f"For '{seller}' only. Valid for {response['expires_in_minutes']} minutes.")
 
 
 @host.command("start")
@@ -159,9 +181,11 @@ def print_tenant_login(state: CliContext, seller: str, *, as_json: bool) -> None
 @listings_option
 @disk_option
 @json_option
-@with_examples("coopnode host start mill", "coopnode host start mill --listings 50000")
+@with_examples("coopnode host start mill", "coopnode host start mill --max-listings 50000")
 @pass_state
-def start_tenant(state: CliContext, seller: str, listings: int | None, disk: int | None, *, as_json: bool) -> None:
+def start_tenant(
+    state: CliContext, seller: str, max_listings: int | None, max_disk_mb: int | None, *, as_json: bool
+) -> None:
     """Start a seller's node, optionally with new limits.
 
     Prompts for the passphrase if the keys are encrypted.
@@ -180,17 +204,17 @@ def start_tenant(state: CliContext, seller: str, listings: int | None, disk: int
     key_passphrase = get_key_passphrase(before.data_dir)
     after = replace(
         before,
-        status=TenantStatus.OPEN,
-        max_listings=listings or before.max_listings,
-        max_disk_mb=disk or before.max_disk_mb,
+        status=TenantStatus.ACTIVE,
+        max_listings=max_listings or before.max_listings,
+        max_disk_mb=max_disk_mb or before.max_disk_mb,
     )
     tenants.save(after)
     if after != before:
-        client.call("host.stop", name=seller)
-    client.call("host.start", name=seller, passphrase=key_passphrase)
+        client.execute(StopTenant(seller))
+    client.execute(StartTenant(seller, key_passphrase))
     _wait_for_tenant(after)
     _print_result(
-        f"The node of '{seller}' is running.", {"seller": seller, "standing": after.status.value}, as_json=as_json
+        f"The node of '{seller}' is running.", {"seller": seller, "status": after.status.value}, as_json=as_json
     )
 
 
@@ -210,7 +234,7 @@ def stop_tenant(state: CliContext, seller: str, *, as_json: bool) -> None:
     _stop_tenant(state, after)
     _print_result(
         f"The node of '{seller}' has stopped. Its listings remain visible on other nodes.",
-        {"seller": seller, "standing": after.status.value},
+        {"seller": seller, "status": after.status.value},
         as_json=as_json,
     )
 
@@ -272,8 +296,8 @@ def import_tenant(
     file: Path,
     seller: str,
     code: str | None,
-    listings: int | None,
-    disk: int | None,
+    max_listings: int | None,
+    max_disk_mb: int | None,
     *,
     as_json: bool,
 ) -> None:
@@ -294,14 +318,14 @@ def import_tenant(
                 seller,
                 data_dir,
                 member,
-                max_listings=listings or DEFAULT_MAX_LISTINGS,
-                max_disk_mb=disk or DEFAULT_MAX_DISK_MB,
+                max_listings=max_listings or DEFAULT_MAX_LISTINGS,
+                max_disk_mb=max_disk_mb or DEFAULT_MAX_DISK_MB,
             )
         )
     except BaseException:
         tenants.delete(seller)  # safe to discard: the archive still has everything
         raise
-    client.call("host.start", name=seller, passphrase=key_passphrase)
+    client.execute(StartTenant(seller, key_passphrase))
     response = {"seller": seller, "member": member, **_create_login_link(tenants.get(seller))}
     if as_json:
         output.print_json(response)
@@ -312,17 +336,17 @@ def import_tenant(
 
 @host.command("remove")
 @click.argument("seller")
-@click.option("--force", "for_good", is_flag=True, help="Remove a seller who has not moved. This destroys their keys.")
+@click.option("--force", is_flag=True, help="Remove a seller who has not moved. This destroys their keys.")
 @json_option
 @with_examples("coopnode host remove mill")
 @pass_state
-def remove_tenant(state: CliContext, seller: str, *, for_good: bool, as_json: bool) -> None:
+def remove_tenant(state: CliContext, seller: str, *, force: bool, as_json: bool) -> None:
     """Delete the remaining data of a seller who has moved."""
     from coopnode.node.hosting.tenants import TenantStatus
 
     tenants = _load_tenants(state)
     tenant = tenants.get(seller)
-    if tenant.status is not TenantStatus.MOVED and not for_good:
+    if tenant.status is not TenantStatus.MOVED and not force:
         raise InvalidInputError(
             "'{seller}' has not moved, so their keys exist only here. Export them with `coopnode host export "
             "{seller} FILE`, or use --force to delete them anyway.",
@@ -361,7 +385,7 @@ def _stop_tenant(state: CliContext, tenant: HostedTenant) -> None:
     """Stop a tenant's node and wait until its data directory is unlocked."""
     client = SocketRpcClient.find(state.data_dir)
     if client is not None:
-        client.call("host.stop", name=tenant.name)
+        client.execute(StopTenant(tenant.name))
     if tenant.data_dir.path.exists():
         wait_until_unlocked(tenant.data_dir)
 
@@ -382,34 +406,36 @@ def _wait_for_tenant(tenant: HostedTenant) -> SocketRpcClient:
 def _create_login_link(tenant: HostedTenant) -> dict[str, Any]:
     from coopnode.node.hosting.tenants import TenantStatus
 
-    if tenant.status is not TenantStatus.OPEN:
-        raise InvalidInputError("The node of '{name}' is {state} here.", name=tenant.name, state=tenant.status)
-    response = _wait_for_tenant(tenant).call("login")
+    if tenant.status is not TenantStatus.ACTIVE:
+        raise InvalidInputError(
+            "The node of '{name}' is {status_label} here.", name=tenant.name, status_label=tenant.status
+        )
+    link = _wait_for_tenant(tenant).execute(CreateLoginLink())
     # The first URL is the tenant's own port, which is only reachable from this machine.
-    return {"url": response["urls"][-1], "minutes": response["minutes"]}
+    return {"url": link.urls[-1], "expires_in_minutes": link.expires_in_minutes}
 
 
-def _get_tenant_status(tenant: HostedTenant) -> dict[str, Any]:
+def _get_tenant_summary(tenant: HostedTenant) -> TenantSummary:
     from coopnode.core.keystore import is_encrypted
+    from coopnode.node.hosting.tenants import TenantStatus
 
     client = SocketRpcClient.find(tenant.data_dir)
-    status = {} if client is None else client.call("status")
-    own_head = status.get("own_head") or {}
+    node = None if client is None else client.execute(GetStatus())
     label = tenant.status.value
-    if client is None and label == "open":
+    if client is None and tenant.status is TenantStatus.ACTIVE:
         label = "waiting for passphrase" if is_encrypted(tenant.data_dir.keys) else "not running"
-    return {
-        "seller": tenant.name,
-        "member": tenant.member,
-        "name": status.get("name"),
-        "standing": label,
-        "is_member": status.get("is_member"),
-        "articles": own_head.get("records"),
-        "max_listings": tenant.max_listings,
-        "disk_bytes": tenant.get_disk_usage_bytes(),
-        "max_disk_mb": tenant.max_disk_mb,
-        "memory_bytes": None if client is None else _get_memory_bytes(client.runtime_info.pid),
-    }
+    return TenantSummary(
+        seller=tenant.name,
+        member=tenant.member,
+        name=None if node is None else node.name,
+        status=label,
+        is_member=None if node is None else node.is_member,
+        records=None if node is None or node.published_version is None else node.published_version.records,
+        max_listings=tenant.max_listings,
+        disk_bytes=tenant.get_disk_usage_bytes(),
+        max_disk_mb=tenant.max_disk_mb,
+        memory_bytes=None if client is None else _get_memory_bytes(client.runtime_info.pid),
+    )
 
 
 def _get_memory_bytes(pid: int) -> int | None:

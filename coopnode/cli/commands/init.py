@@ -7,11 +7,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 from click.core import ParameterSource
+from msgspec import Struct
 
+from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.cli import output
 from coopnode.cli.commands.recovery_sheet import check_sheet_path, sheet_option, write_recovery_sheet
 from coopnode.cli.context import (
@@ -24,6 +26,20 @@ from coopnode.cli.context import (
 )
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import InvalidInputError, NodeError
+from coopnode.node.rpc_schemas import ProfileInput, SetProfile
+
+if TYPE_CHECKING:
+    from coopnode.common.config import NodeConfig
+
+
+class CreatedNode(Struct):
+    """A new node, with the recovery key that is not stored anywhere."""
+
+    data_dir: str
+    member: str
+    recovery_key: str
+
+
 from coopnode.governance.members.rpc_schemas import RecoverySheet
 
 
@@ -61,7 +77,10 @@ def init(
     encrypt: bool,
     sheet: Path | None,
     as_json: bool,
-    **settings: Any,
+    name: str,
+    host: str,
+    port: int,
+    currency: str,
 ) -> None:
     """Create a node: data directory, keys and settings.
 
@@ -79,18 +98,17 @@ def init(
             )
         _import_archive(state.data_dir, archive, code, as_json=as_json)
         return
-    name = settings["name"]
     key_passphrase = get_new_passphrase() if encrypt else None
     check_sheet_path(sheet)
-    identity = create_node(state.data_dir, key_passphrase, **settings)
+    node = create_node(state.data_dir, key_passphrase, name=name, host=host, port=port, currency=currency)
     if sheet is not None:
-        write_recovery_sheet(sheet, RecoverySheet(name, identity["member"], identity["recovery"]))
+        write_recovery_sheet(sheet, RecoverySheet(name, node.member, node.recovery_key))
     if as_json:
-        output.print_json(identity)
+        output.print_json(node)
         return
-    output.print_line(f"Created the node of '{name}' in {identity['folder']}.")
-    output.print_line(f"Member: {identity['member']}")
-    print_recovery_key(identity["recovery"], sheet)
+    output.print_line(f"Created the node of '{name}' in {node.data_dir}.")
+    output.print_line(f"Member: {node.member}")
+    print_recovery_key(node.recovery_key, sheet)
     if not encrypt:
         output.print_line("The keys are unencrypted. Run `coopnode key protect` to encrypt them with a passphrase.")
     output.print_line("Next: `coopnode coop create NAME`, or `coopnode coop join INVITATION`.")
@@ -129,15 +147,15 @@ def _import_archive(data_dir: DataDirectory, archive: Path, code: str | None, *,
         _validate_config(config)
         config_module.save_config(data_dir.config, config)
     if as_json:
-        output.print_json({"folder": str(data_dir.path), "name": config.name})
+        output.print_json({"data_dir": str(data_dir.path), "name": config.name})
         return
     output.print_line(f"Imported the node of '{config.name}' into {data_dir.path}.")
     output.print_line("Next: `coopnode run`. The node first syncs with its peers and then resumes.")
     output.print_line("The host had access to your keys. Replace them with `coopnode key rotate --recovery`.")
 
 
-def create_node(data_dir: DataDirectory, passphrase: str | None, **settings: Any) -> dict[str, str]:
-    """Create a node and return its directory, member ID and recovery key. Raises NodeError if one exists."""
+def create_node(data_dir: DataDirectory, passphrase: str | None, **settings: Any) -> CreatedNode:
+    """Create a node with the given settings. Raises NodeError if one exists."""
     from coopnode.common import config as config_module
     from coopnode.common.environment import Environment
     from coopnode.core import keystore
@@ -160,14 +178,10 @@ def create_node(data_dir: DataDirectory, passphrase: str | None, **settings: Any
         config_module.save_config(data_dir.config, config)
         # Write the keys last: a directory without them counts as empty, so a failed attempt can be retried.
         keystore.save_keys(data_dir.keys, keys, passphrase, env.random_bytes)
-    return {
-        "folder": str(data_dir.path),
-        "member": keys.identity.member_id.hex(),
-        "recovery": keystore.format_recovery_key(recovery),
-    }
+    return CreatedNode(str(data_dir.path), keys.identity.member_id.hex(), keystore.format_recovery_key(recovery))
 
 
-def _validate_config(config: Any) -> None:
+def _validate_config(config: NodeConfig) -> None:
     from coopnode.protocol.limits import MAX_NAME_BYTES
     from coopnode.protocol.validation import is_control
 
@@ -205,7 +219,7 @@ def profile() -> None:
 
 @profile.command("set")
 @click.option("--name", help="Business name. Default: the configured name.")
-@click.option("--text", help="Short description of the business.")
+@click.option("--description", "text", help="Short description of the business.")
 @click.option("--address", help="Postal address.")
 @click.option("--country", help="Two-letter country code (ISO 3166-1).")
 @click.option("--email", help="Email address.")
@@ -213,35 +227,41 @@ def profile() -> None:
 @click.option("--url", help="Website, starting with https:// or http://.")
 @click.option("--language", "languages", multiple=True, help="A language you speak. Repeatable.")
 @click.option("--opening-hours", help="Opening hours: 'Mo-Fr 8-18, Sa 8-12'.")
-@click.option("--place", help="Latitude and longitude in degrees: 52.5163,13.3777.")
+@click.option("--location", help="Latitude and longitude in degrees: 52.5163,13.3777.")
 @json_option
 @with_examples(
-    "coopnode profile set --address 'Mill Street 4, 12345 Town' --country DE --place 52.5163,13.3777",
-    "coopnode profile set --opening-hours 'Mo-Fr 8-18, Sa 8-12' --place 52.5163,13.3777",
+    "coopnode profile set --address 'Mill Street 4, 12345 Town' --country DE --location 52.5163,13.3777",
+    "coopnode profile set --opening-hours 'Mo-Fr 8-18, Sa 8-12' --location 52.5163,13.3777",
 )
 @pass_state
 def set_profile(
-    state: CliContext, /, *, place: str | None, languages: tuple[str, ...], as_json: bool, **given: Any
+    state: CliContext,
+    /,
+    *,
+    name: str | None,
+    location: str | None,
+    languages: tuple[str, ...],
+    as_json: bool,
+    **texts: str | None,
 ) -> None:
     """Publish your profile, replacing the previous one entirely."""
     from coopnode.common import config
 
-    fields: dict[str, Any] = {name: value for name, value in given.items() if value is not None}
-    fields.setdefault("name", config.load_config(state.data_dir.config).name)
-    if languages:
-        fields["languages"] = list(languages)
-    if place is not None:
-        fields["place"] = _parse_coordinates(place)
-    response = state.call("profile.set", profile=fields)
-    output.legacy_print_published(response, "Profile saved.", as_json=as_json)
+    new_profile = ProfileInput(
+        name=config.load_config(state.data_dir.config).name if name is None else name,
+        languages=list(languages) or None,
+        place=None if location is None else _parse_coordinates(location),
+        **texts,
+    )
+    output.print_published(state.execute(SetProfile(new_profile)), "Profile saved.", as_json=as_json)
 
 
-def _parse_coordinates(text: str) -> dict[str, int]:
+def _parse_coordinates(text: str) -> CoordinatesSchema:
     from decimal import Decimal, InvalidOperation
 
     try:
         latitude, longitude = (Decimal(part.strip()) for part in text.split(","))
-        return {"lat_e7": int(latitude.scaleb(7)), "lon_e7": int(longitude.scaleb(7))}
+        return CoordinatesSchema(lat_e7=int(latitude.scaleb(7)), lon_e7=int(longitude.scaleb(7)))
     except (InvalidOperation, ValueError, OverflowError) as error:
         raise InvalidInputError(
             "'{text}' is not a valid location: use latitude,longitude in degrees, such as 52.5163,13.3777.", text=text

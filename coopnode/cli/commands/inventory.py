@@ -108,7 +108,7 @@ def _format_row(product: dict[str, Any]) -> tuple[str, str, str, str, str]:
         product["sku"],
         product["title"],
         product["price"] or "",
-        output.format_stock(product),
+        output.format_stock(product["quantity"], is_available=product["available"]),
     )
 
 

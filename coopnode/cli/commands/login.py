@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
+from coopnode.node.rpc_schemas import CreateLoginLink
 
 
 @click.command()
@@ -19,10 +18,12 @@ def login(state: CliContext, *, as_json: bool) -> None:
 
     The link is valid for ten minutes. The browser stays logged in afterwards.
     """
-    response: dict[str, Any] = state.call("login")
+    link = state.execute(CreateLoginLink())
     if as_json:
-        output.print_json(response)
+        output.print_json(link)
         return
-    for url in response["urls"]:
+    for url in link.urls:
         output.print_line(url)
-    output.print_note(f"Open it in your browser within {response['minutes']} minutes. It works once; do not share it.")
+    output.print_note(
+        f"Open it in your browser within {link.expires_in_minutes} minutes. It works once; do not share it."
+    )

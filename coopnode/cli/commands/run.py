@@ -19,6 +19,7 @@ from coopnode.cli.context import CliContext, get_key_passphrase, json_option, pa
 from coopnode.cli.rpc_client import SocketRpcClient, connect
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.errors import NodeError
+from coopnode.node.rpc_schemas import RestartNode, StopNode
 
 if TYPE_CHECKING:
     from coopnode.node.runtime import NodeRuntime
@@ -91,7 +92,7 @@ def stop(state: CliContext, *, as_json: bool) -> None:
     client = SocketRpcClient.find(state.data_dir)
     if client is None:
         raise NodeError("No node is running in {path}.", path=state.data_dir.path)
-    client.call("stop")
+    client.execute(StopNode())
     wait_until_unlocked(state.data_dir)
     if as_json:
         output.print_json({"stopped": True})
@@ -116,7 +117,7 @@ def restart(state: CliContext, *, as_json: bool) -> None:
         raise NodeError("No node is running in {path}. Start it: `coopnode run`.", path=state.data_dir.path)
     config.load_config(state.data_dir.config)  # report invalid settings while the node is still running
     previous_mtime_ns = state.data_dir.runtime_file.stat().st_mtime_ns
-    client.call("restart")
+    client.execute(RestartNode())
     url = _wait_for_restart(state.data_dir, client.runtime_info.pid, previous_mtime_ns)
     if as_json:
         output.print_json({"restarted": True, "url": url})

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
+from coopnode.catalog.rpc_schemas import SearchListings
+from coopnode.catalog.schemas import CoverageSchema, ListingSchema, ListingSearchResponse
 from coopnode.cli import output
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 
 
 @click.command()
-@click.argument("words", nargs=-1)
+@click.argument("terms", nargs=-1)
 @click.option(
     "--limit", default=20, show_default=True, type=click.IntRange(1, 1_000), help="Maximum number of results."
 )
@@ -21,42 +21,43 @@ from coopnode.cli.context import CliContext, json_option, pass_state, with_examp
 @json_option
 @with_examples("coopnode search rye bread", "coopnode search --limit 5 4006381333931")
 @pass_state
-def search(state: CliContext, words: tuple[str, ...], limit: int, offset: int, *, as_json: bool) -> None:
+def search(state: CliContext, terms: tuple[str, ...], limit: int, offset: int, *, as_json: bool) -> None:
     """Search all members' catalogs.
 
-    Omit WORDS to list all products.
+    Omit TERMS to list all products.
     """
-    response = state.call("search", text=" ".join(words), limit=limit, offset=offset)
+    page = state.execute(SearchListings(" ".join(terms), limit, offset))
     if as_json:
-        output.print_json(response)
+        output.print_json(page)
         return
-    if response["listings"]:
-        output.print_table(
-            ("title", ">price", ">stock", "updated", "seller", "sku"),
-            [format_listing_row(listing) for listing in response["listings"]],
-        )
+    if page.listings:
+        print_listings(page.listings)
     output.print_line(
-        f"{output.pluralize(response['total'], 'listing')} "
-        f"found{_format_range(response)}.{_format_coverage(response['coverage'])}"
+        f"{output.pluralize(page.total, 'listing')} found{_format_range(page)}.{_format_coverage(page.coverage)}"
     )
-    if response.get("note"):
-        output.print_note(response["note"])
+    if page.note:
+        output.print_note(page.note)
 
 
-def format_listing_row(listing: dict[str, Any]) -> tuple[str, str, str, str, str, str]:
-    """Return the table row for a listing."""
-    stock = listing["stock"][0] if listing["stock"] else None
-    age = output.format_age(listing["age_s"] if stock is None else stock["age_s"])
-    price = "" if listing["price"] is None else listing["price"]["text"]
-    return listing["title"], price, output.format_stock(stock), age, listing["member_name"], listing["sku"]
+def print_listings(listings: tuple[ListingSchema, ...]) -> None:
+    """Print a table of search results."""
+    output.print_table(("title", ">price", ">stock", "updated", "seller", "sku"), map(_format_row, listings))
 
 
-def _format_range(response: dict[str, Any]) -> str:
-    last = response["offset"] + len(response["listings"])
-    return f", showing {response['offset'] + 1} to {last}" if 0 < len(response["listings"]) < response["total"] else ""
+def _format_row(listing: ListingSchema) -> tuple[str, ...]:
+    stock = listing.stock[0] if listing.stock else None
+    quantity = "" if stock is None else output.format_stock(stock.quantity, is_available=stock.available)
+    age = output.format_age(listing.age_s if stock is None else stock.age_s)
+    price = "" if listing.price is None else listing.price.text
+    return listing.title, price, quantity, age, listing.member_name, listing.sku
 
 
-def _format_coverage(coverage: dict[str, Any]) -> str:
-    if coverage["complete"] >= coverage["members"] or coverage["replica"] != "full":
+def _format_range(page: ListingSearchResponse) -> str:
+    count = len(page.listings)
+    return f", showing {page.offset + 1} to {page.offset + count}" if 0 < count < page.total else ""
+
+
+def _format_coverage(coverage: CoverageSchema) -> str:
+    if coverage.complete >= coverage.members or coverage.replica != "full":
         return ""
-    return f" Only {coverage['complete']} of {coverage['members']} members' catalogs are fully synced."
+    return f" Only {coverage.complete} of {coverage.members} members' catalogs are fully synced."

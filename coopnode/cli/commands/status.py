@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import click
 
-from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.rpc_schemas import AuthorFault, PublishResult, ReplicationStatus
 from coopnode.cli import output
 from coopnode.cli.commands import status_watch
+from coopnode.cli.commands.sync import print_transfers
 from coopnode.cli.context import CliContext, json_option, pass_state, with_examples
 from coopnode.common.errors import NodeError
-from coopnode.governance.members.rpc_schemas import ForcePublish, TakeOverPublishing
+from coopnode.node.rpc_schemas import (
+    ConnectedPeer,
+    ForcePublish,
+    GetStatus,
+    ListPeers,
+    NodeStatus,
+    PeerRestrictions,
+    SendTestNotification,
+    TakeOverPublishing,
+)
 
 MEMBERSHIP_LABELS = {None: "not admitted yet", "left": "left", "expelled": "expelled", "dormant": "dormant member"}
 
@@ -29,58 +37,79 @@ def status(state: CliContext, *, is_live: bool, as_json: bool) -> None:
         if is_live:
             status_watch.watch_status(client, as_json=as_json)
             return
-        response = {**client.call("status"), "runs": client.is_running}
+        node_status = client.execute(GetStatus())
     if as_json:
-        output.print_json(response)
-        return
-    output.print_alerts(response["alarms"])
-    run_status = f"running at {response['url']}" if response["runs"] else "not running"
-    output.print_line(f"{response['name']} ({response['member']}), {run_status}")
-    output.print_line(f"Data directory: {response['folder']}")
-    if response["coop"] is not None:
-        output.print_line(f"Co-op: {response['coop']}, {MEMBERSHIP_LABELS.get(response['standing'], 'member')}")
-    own_head = response["own_head"]
-    if own_head is not None:
-        output.print_line(
-            f"Published: {output.pluralize(own_head['records'], 'record')}, version "
-            f"{own_head['epoch']}.{own_head['rev']}"
-        )
-    _print_replica(response["replica"])
-    for text in response["vitals"]["reasons"] if response["runs"] else ():
-        output.print_line(text)
-    if response["runs"]:
-        output.print_line(f"Connected to {output.pluralize(response['peers'], 'peer')}.")
-    output.print_sync_status(response)
-    output.print_faults(response)
-    if response["refused"]:
-        output.print_line("Refused: " + ", ".join(f"{reason} {count}" for reason, count in response["refused"].items()))
-    for entry in (*response.get("throttled", []), *response.get("dropped", [])):
-        output.print_line(entry["text"])
-    for text in response["notes"]:
-        output.print_line(text)
-    output.legacy_print_publishing_status(response)
-    if response["votes_waiting"]:
-        output.print_line(
-            f"Awaiting your ballot: {output.pluralize(response['votes_waiting'], 'vote')}; see `coopnode vote list`."
-        )
-    output.print_members(response["members"])
+        output.print_json(node_status)
+    else:
+        _print_status(node_status)
 
 
-def _print_replica(replica: dict[str, Any]) -> None:
+def _print_status(node: NodeStatus) -> None:
+    for alert in node.alerts:
+        click.secho(output.sanitize_text(f"!!! {alert.text}"), fg="red", bold=True)
+        output.print_line()
+    runtime = node.runtime
+    run_status = "not running" if runtime is None else f"running at {runtime.url}"
+    output.print_line(f"{node.name} ({node.member}), {run_status}")
+    output.print_line(f"Data directory: {node.data_dir}")
+    if node.coop is not None:
+        output.print_line(f"Co-op: {node.coop}, {MEMBERSHIP_LABELS.get(node.membership_status, 'member')}")
+    if (version := node.published_version) is not None:
+        output.print_line(
+            f"Published: {output.pluralize(version.records, 'record')}, version {version.epoch}.{version.rev}"
+        )
+    _print_replication(node.replication)
+    if runtime is not None:
+        for warning in runtime.warnings:
+            output.print_line(warning)
+        output.print_line(f"Connected to {output.pluralize(runtime.metrics.process.connected_peers, 'peer')}.")
+        print_transfers(runtime.transfers)
+        _print_restrictions(runtime.restrictions)
+    for fault in node.faults:
+        _print_fault(fault)
+    if node.rejected_items:
+        output.print_line(
+            "Rejected: " + ", ".join(f"{reason} {count}" for reason, count in node.rejected_items.items())
+        )
+    for warning in node.warnings:
+        output.print_line(warning)
+    output.print_publication_status(node.publication)
+    if node.polls_awaiting_ballot:
+        polls = output.pluralize(node.polls_awaiting_ballot, "vote")
+        output.print_line(f"Awaiting your ballot: {polls}; see `coopnode vote list`.")
+    output.print_members(node.members)
+
+
+def _print_replication(replication: ReplicationStatus) -> None:
     """Print the replica mode and what it stores."""
-    if replica["kind"] == "light":
+    if replication.mode == "light":
         output.print_line("Replica: light (heads only, no other catalogs); buyers' requests are forwarded.")
-    elif replica["kind"] == "scoped":
-        filters = [f"{key} {', '.join(replica[key])}" for key in ("members", "regions", "collections") if replica[key]]
-        if replica["max_records"]:
-            filters.append(f"catalogs of up to {output.pluralize(replica['max_records'], 'record')}")
+    elif replication.mode == "scoped":
+        scope = {"members": replication.members, "regions": replication.regions, "collections": replication.collections}
+        filters = [f"{label} {', '.join(values)}" for label, values in scope.items() if values]
+        if replication.max_records:
+            filters.append(f"catalogs of up to {output.pluralize(replication.max_records, 'record')}")
         output.print_line(f"Replica: scoped: {'; '.join(filters) or 'everything'}.")
         output.print_line(
-            f"{replica['whole']} of {output.pluralize(replica['others'], 'other member')} fully replicated, "
-            f"{replica['records']:,} of {output.pluralize(replica['signed_records'], 'record')}."
+            f"{replication.complete_catalogs} of {output.pluralize(replication.other_members, 'other member')} fully "
+            f"replicated, {replication.records:,} of {output.pluralize(replication.signed_records, 'record')}."
         )
-    for problem in replica["problems"]:
-        output.print_note(f"Setting 'replica_members': {problem}.")
+    for error in replication.errors:
+        output.print_note(f"Setting 'replica_members': {error}.")
+
+
+def _print_fault(fault: AuthorFault) -> None:
+    output.print_line(
+        f"{fault.name} ({fault.member[:12]}) has signed inconsistent data: {fault.reason}. Their "
+        "records are still shown. Only that member can fix this, by publishing again."
+    )
+
+
+def _print_restrictions(restrictions: PeerRestrictions) -> None:
+    for member in restrictions.throttled:
+        output.print_line(member.text)
+    for peer in restrictions.banned:
+        output.print_line(peer.text)
 
 
 @click.command()
@@ -89,24 +118,22 @@ def _print_replica(replica: dict[str, Any]) -> None:
 @pass_state
 def peers(state: CliContext, *, as_json: bool) -> None:
     """List the connected peers."""
-    response = state.call("peers")
+    result = state.execute(ListPeers())
     if as_json:
-        output.print_json(response)
+        output.print_json(result)
         return
-    columns = ("peer", "member", "stores", "url", "since", ">in", ">out")
-    output.print_table(columns, [_format_peer_row(entry) for entry in response["peers"]])
+    columns = ("peer", "member", "replica", "url", "since", ">in", ">out")
+    output.print_table(columns, [_format_peer_row(peer) for peer in result.peers])
     output.print_line(
-        f"Connected to {output.pluralize(len(response['peers']), 'peer')}; "
-        f"{output.pluralize(len(response['addresses']), 'address', 'addresses')} known."
+        f"Connected to {output.pluralize(len(result.peers), 'peer')}; "
+        f"{output.pluralize(len(result.addresses), 'address', 'addresses')} known."
     )
-    for entry in (*response["throttled"], *response["dropped"]):
-        output.print_line(entry["text"])
+    _print_restrictions(result.restrictions)
 
 
-def _format_peer_row(peer: dict[str, Any]) -> tuple[str, ...]:
-    since = output.format_time(peer["since_ms"]) if peer["since_ms"] else ""
-    traffic = (f"{peer['bytes_in']:,}", f"{peer['bytes_out']:,}")
-    return peer["name"], peer["member"][:12], peer["replica"], peer["url"] or "", since, *traffic
+def _format_peer_row(peer: ConnectedPeer) -> tuple[str, ...]:
+    since = output.format_time(peer.connected_at_ms) if peer.connected_at_ms else ""
+    return peer.name, peer.member[:12], peer.replica, peer.url or "", since, f"{peer.bytes_in:,}", f"{peer.bytes_out:,}"
 
 
 @click.command()
@@ -129,18 +156,17 @@ def takeover(state: CliContext, *, as_json: bool) -> None:
 @pass_state
 def notify(state: CliContext, *, as_json: bool) -> None:
     """Send a test notification by webhook and email."""
-    channels = state.call("notify")["ways"]
+    report = state.execute(SendTestNotification())
     if as_json:
-        output.print_json({"ways": channels})
-    elif not channels:
+        output.print_json(report)
+    elif not report.channels:
         output.print_line(
             "No notification channel is configured. Set 'webhook_url', or 'email' and 'smtp_server', and "
             "restart the node."
         )
-    for channel in () if as_json else channels:
-        label = {"posted": "webhook", "mailed": "email"}[channel["way"]]
-        output.print_line(f"{label}: {channel['why'] or 'sent'}.")
-    if any(channel["why"] for channel in channels):
+    for channel in () if as_json else report.channels:
+        output.print_line(f"{channel.channel}: {channel.error or 'sent'}.")
+    if any(channel.error for channel in report.channels):
         raise click.exceptions.Exit(1)
 
 

@@ -7,10 +7,13 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any
+
+import msgspec
 
 from coopnode.cli import output
 from coopnode.cli.rpc_client import RpcClient
+from coopnode.node.metric_schemas import NodeMetrics
+from coopnode.node.rpc_schemas import GetStatus, NodeStatus
 
 POLL_INTERVAL_S = 2.0
 StatusRows = list[tuple[str, str]]
@@ -21,57 +24,49 @@ def watch_status(client: RpcClient, *, as_json: bool) -> None:
     previous, polled_at = None, 0.0
     with suppress(KeyboardInterrupt), _open_display(as_json=as_json) as draw:
         while True:
-            response, now = client.call("status"), time.monotonic()
-            draw(response, build_status_rows(response, previous, now - polled_at))
-            previous, polled_at = response["vitals"], now
+            status, now = client.execute(GetStatus()), time.monotonic()
+            assert status.runtime is not None
+            draw(status, build_status_rows(status, previous, now - polled_at))
+            previous, polled_at = status.runtime.metrics, now
             time.sleep(POLL_INTERVAL_S)
 
 
-def build_status_rows(response: dict[str, Any], previous: dict[str, Any] | None, elapsed_s: float) -> StatusRows:
-    """Return (label, value) rows. Rates are computed against `previous`, taken `elapsed_s` ago."""
-    metrics = response["vitals"]
+def build_status_rows(status: NodeStatus, previous: NodeMetrics | None, elapsed_s: float) -> StatusRows:
+    """Return (label, value) rows for a running node. Rates are computed against `previous`, taken `elapsed_s` ago."""
+    assert status.runtime is not None
+    metrics = status.runtime.metrics
+    database, process = metrics.database, metrics.process
 
-    def get_rate(name: str) -> float:
-        return 0.0 if previous is None else max(0.0, (metrics[name] - previous[name]) / elapsed_s)
+    def get_rate(get_counter: Callable[[NodeMetrics], int]) -> float:
+        return 0.0 if previous is None else max(0.0, (get_counter(metrics) - get_counter(previous)) / elapsed_s)
 
-    warnings = [*metrics["reasons"], *(alert["text"] for alert in response["alarms"]), *response["notes"]]
-    index = (
-        "search index up to date"
-        if not metrics["index_age_s"]
-        else f"search index {_format_age(metrics['index_age_s'])} behind"
-    )
+    request_rate = get_rate(lambda sample: sample.http_requests)
+    receive_rate = output.format_size(int(get_rate(lambda sample: sample.process.received_bytes)))
+    send_rate = output.format_size(int(get_rate(lambda sample: sample.process.sent_bytes)))
+    warnings = [*status.runtime.warnings, *(alert.text for alert in status.alerts), *status.warnings]
+    index = f"{_format_age(process.index_lag_s)} behind" if process.index_lag_s else "up to date"
     outbox = "all delivered"
-    if metrics["letters_waiting"]:
-        outbox = f"{metrics['letters_waiting']:,} pending, the oldest for {_format_age(metrics['oldest_letter_s'])}"
-    missing = (
-        f", {output.pluralize(metrics['missing_records'], 'record')} syncing" if metrics["missing_records"] else ""
-    )
-    votes = f", {metrics['votes_waiting']} awaiting your ballot" if metrics["votes_waiting"] else ""
+    if database.outbox_messages:
+        outbox = f"{database.outbox_messages:,} pending, the oldest for {_format_age(database.oldest_message_age_s)}"
+    missing = f", {output.pluralize(process.missing_records, 'record')} syncing" if process.missing_records else ""
+    votes = f", {database.polls_awaiting_ballot} awaiting your ballot" if database.polls_awaiting_ballot else ""
+    loop_lag_ms = metrics.max_loop_lag_s * 1000
     return [
-        ("Node", f"{response['name']}, {response['url']}"),
-        ("Status", "ready" if metrics["is_ready"] else "NOT READY"),
+        ("Node", f"{status.name}, {status.runtime.url}"),
+        ("Status", "ready" if process.is_ready else "NOT READY"),
         *(("Warning", text) for text in warnings),
-        ("Requests", f"{get_rate('requests'):.1f} per second, {metrics['failures']:,} failed since startup"),
-        ("Peers", f"{metrics['links']} of {output.pluralize(max(0, metrics['members'] - 1), 'other member')}"),
-        (
-            "Traffic",
-            f"{output.format_size(int(get_rate('received_bytes')))}/s in, "
-            f"{output.format_size(int(get_rate('sent_bytes')))}/s out",
-        ),
-        ("Listings", f"{metrics['listings']:,}{missing}; {index}"),
-        ("Orders", f"{metrics['orders_waiting']:,} need your action"),
+        ("Requests", f"{request_rate:.1f} per second, {metrics.http_server_errors:,} failed since startup"),
+        ("Peers", f"{process.connected_peers} of {output.pluralize(max(0, database.members - 1), 'other member')}"),
+        ("Traffic", f"{receive_rate}/s in, {send_rate}/s out"),
+        ("Listings", f"{database.listings:,}{missing}; search index {index}"),
+        ("Orders", f"{database.orders_awaiting_action:,} need your action"),
         ("Outbox", outbox),
-        ("Votes", f"{metrics['votes_open']} open{votes}; latest block {metrics['page']}"),
+        ("Votes", f"{database.open_polls} open{votes}; latest block {database.finalized_slot}"),
         (
             "Disk",
-            f"{output.format_size(metrics['free_bytes'])} free, database "
-            f"{output.format_size(metrics['database_bytes'])}",
+            f"{output.format_size(process.free_bytes)} free, database {output.format_size(process.database_bytes)}",
         ),
-        (
-            "Memory",
-            f"{output.format_size(metrics['memory_bytes'])}; maximum response delay "
-            f"{metrics['longest_delay_s'] * 1000:.0f} ms",
-        ),
+        ("Memory", f"{output.format_size(process.memory_bytes)}; maximum response delay {loop_lag_ms:.0f} ms"),
     ]
 
 
@@ -80,10 +75,10 @@ def _format_age(seconds: float) -> str:
 
 
 @contextmanager
-def _open_display(*, as_json: bool) -> Iterator[Callable[[dict[str, Any], StatusRows], None]]:
+def _open_display(*, as_json: bool) -> Iterator[Callable[[NodeStatus, StatusRows], None]]:
     """Yield a function that renders one update: in place on a terminal, otherwise as a new line."""
     if as_json:
-        yield lambda response, _: output.print_line(json.dumps(response).replace("\x7f", "\\u007f"))
+        yield lambda status, _: output.print_line(json.dumps(msgspec.to_builtins(status)).replace("\x7f", "\\u007f"))
     elif not sys.stdout.isatty():
         yield lambda _, status_rows: output.print_line("; ".join(f"{label}: {value}" for label, value in status_rows))
     else:
@@ -93,7 +88,7 @@ def _open_display(*, as_json: bool) -> Iterator[Callable[[dict[str, Any], Status
 
         with Live(auto_refresh=False, screen=True) as live:
 
-            def draw(_: dict[str, Any], status_rows: StatusRows) -> None:
+            def draw(_: NodeStatus, status_rows: StatusRows) -> None:
                 grid = Table.grid(padding=(0, 2))
                 for label, value in status_rows:
                     style = "bold red" if label == "Warning" or value == "NOT READY" else ""

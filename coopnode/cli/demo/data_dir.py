@@ -14,6 +14,7 @@ from coopnode.cli.demo.shops import SHOPS
 from coopnode.cli.rpc_client import SocketRpcClient
 from coopnode.common.data_dir import DataDirectory, DirectoryLock
 from coopnode.common.errors import NodeError
+from coopnode.node.rpc_schemas import StopNode
 
 MARKER_NAME = "coopnode-demo"
 TAKEOVER_TIMEOUT_S = 30.0
@@ -91,4 +92,4 @@ def _request_stop(data_dir: DataDirectory) -> None:
     client = SocketRpcClient.find(data_dir)
     if client is not None:
         with suppress(NodeError):  # already stopping
-            client.call("stop")
+            client.execute(StopNode())

@@ -7,7 +7,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import NodeError
+from coopnode.node.rpc_schemas import ProfileInput
 
 REPO_ROOT = Path(__file__).resolve().parents[3]
 
@@ -33,12 +35,17 @@ class DemoShop:
     """Pickup route terms by route name."""
 
     @property
-    def profile(self) -> dict[str, Any]:
+    def profile(self) -> ProfileInput:
         """The shop's public profile."""
         latitude, longitude = self.coordinates
-        place = {"lat_e7": latitude, "lon_e7": longitude}
-        details = {"address": self.address, "opening_hours": self.opening_hours, "languages": ["en", "de"]}
-        return {"name": self.name, "text": self.description, "place": place, **details}
+        return ProfileInput(
+            name=self.name,
+            text=self.description,
+            address=self.address,
+            languages=["en", "de"],
+            opening_hours=self.opening_hours,
+            place=CoordinatesSchema(lat_e7=latitude, lon_e7=longitude),
+        )
 
 
 _PARCEL_SHIPPING = {"Parcel": {"fee_minor": 490, "free_from_minor": 6_000, "currency": "EUR", "days": [2, 3]}}

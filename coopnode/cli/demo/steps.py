@@ -11,10 +11,11 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from coopnode.catalog.rpc_schemas import SearchListings
 from coopnode.cli import output
 from coopnode.cli.commands.init import create_node
 from coopnode.cli.commands.inventory_import import import_file
-from coopnode.cli.commands.search import format_listing_row
+from coopnode.cli.commands.search import print_listings
 from coopnode.cli.commands.shopping import print_plan
 from coopnode.cli.demo.processes import DemoFailedError, DemoNode
 from coopnode.cli.demo.shops import SHOPS, get_stock_files
@@ -29,6 +30,7 @@ from coopnode.client import (
 )
 from coopnode.governance.labels import format_percent
 from coopnode.governance.members.rpc_schemas import CreateCoop, CreateInvitation, JoinCoop
+from coopnode.node.rpc_schemas import GetStatus, SetProfile
 from coopnode.sales.schemas import MoneyInput, OrderItemInput, SellerCartSchema
 from coopnode.shopping.schemas import ListOfferSchema
 
@@ -73,7 +75,7 @@ class DemoScenario:
         self._plan_trip()
         self._order_as_guest()
         self._vote_on_fee()
-        self.timings.append(("together", time.monotonic() - started))
+        self.timings.append(("total", time.monotonic() - started))
 
     def stop(self) -> None:
         """Stop all node processes."""
@@ -93,8 +95,7 @@ class DemoScenario:
         with self._timed_step("five nodes started"):
             for shop in SHOPS:
                 node = DemoNode(shop, self.path / shop.dir_name)
-                identity = create_node(node.data_dir, None, name=shop.name, port=0)
-                node.member = identity["member"]
+                node.member = create_node(node.data_dir, None, name=shop.name, port=0).member
                 self.nodes.append(node)
                 node.start()
             self._wait_for_all_nodes("nodes started", lambda node: node.get_client() is not None)
@@ -114,7 +115,7 @@ class DemoScenario:
     def _import_inventory(self) -> None:
         with self._timed_step("inventories imported"):
             for node in self.nodes:
-                node.call("profile.set", profile=node.shop.profile)
+                node.execute(SetProfile(node.shop.profile))
                 for shipping_method, terms in node.shop.shipping_methods.items():
                     node.call("shipping.set", way=shipping_method, data=terms)
                 for name, terms in node.shop.pickup_routes.items():
@@ -134,31 +135,28 @@ class DemoScenario:
     def _wait_for_convergence(self) -> None:
         with self._timed_step("the same catalog on all five nodes"):
             self._wait_for_replication()
-            self._wait_for_all_nodes("nodes searchable", lambda node: node.call("status")["searchable"])
+            self._wait_for_all_nodes("nodes searchable", lambda node: ApiClient(node.url).get_status().searchable)
         rows = [(node.shop.name, node.url, self.roots[node.member][:16]) for node in self.nodes]
         output.print_table(("shop", "url", "state root (identical on all nodes)"), rows)
 
     def _search_catalog(self) -> None:
         entry_node = next(node for node in self.nodes if node.shop.dir_name == ENTRY_SHOP)
         with self._timed_step("searched on a node that sells none of the results"):
-            results = entry_node.get_required(f"/api/v1/listings?q={quote(SEARCH_QUERY)}&limit=5")
+            results = entry_node.execute(SearchListings(SEARCH_QUERY, limit=5))
             require_condition(
-                results["total"] > 0, f"a search for '{SEARCH_QUERY}' at {entry_node.shop.name} finds nothing"
+                results.total > 0, f"a search for '{SEARCH_QUERY}' at {entry_node.shop.name} finds nothing"
             )
-            for listing in results["listings"]:
-                own_listing = entry_node.get(f"/api/v1/listings/{entry_node.member}/{quote(listing['sku'], safe='')}")
+            for listing in results.listings:
+                own_listing = entry_node.get(f"/api/v1/listings/{entry_node.member}/{quote(listing.sku, safe='')}")
                 require_condition(
-                    listing["member"] != entry_node.member and own_listing is None,
-                    f"{entry_node.shop.name} sells '{listing['title']}' itself",
+                    listing.member != entry_node.member and own_listing is None,
+                    f"{entry_node.shop.name} sells '{listing.title}' itself",
                 )
         output.print_line(
             f"  '{SEARCH_QUERY}' searched at {entry_node.shop.name} ({entry_node.url}): "
-            f"{output.pluralize(results['total'], 'listing')}"
+            f"{output.pluralize(results.total, 'listing')}"
         )
-        output.print_table(
-            ("title", ">price", ">stock", "updated", "seller", "sku"),
-            [format_listing_row(listing) for listing in results["listings"]],
-        )
+        print_listings(results.listings)
 
     def _create_storefront(self) -> None:
         """Let one shop show other shops' products for a commission."""
@@ -274,7 +272,8 @@ class DemoScenario:
         return self._get_state_roots(node)[seller_id] == self.roots[seller_id]
 
     def _has_published(self, node: DemoNode) -> bool:
-        return node.call("status")["waiting"] == 0 and bool(self._get_state_roots(node)[node.member])
+        is_pending = node.execute(GetStatus()).publication.pending_records > 0
+        return not is_pending and bool(self._get_state_roots(node)[node.member])
 
     @contextmanager
     def _timed_step(self, name: str) -> Iterator[None]:

@@ -33,12 +33,12 @@ class IngestStats:
     def collect_metrics(self) -> list[MetricFamily]:
         """Return the counters as metric series."""
         items = [
-            ({"kind": kind.value, "fate": status, "reason": reason.value if reason else ""}, count)
+            ({"kind": kind.value, "status": status, "reason": reason.value if reason else ""}, count)
             for (kind, status, reason), count in self._items.copy().items()
         ]
-        items_help = "Signed items received since startup, by result and reason."
-        lag_help = "Seconds from the signing of a head (by its author's clock) to its acceptance by this node."
+        items_help = "Signed items received since startup, by kind, status and rejection reason."
+        lag_help = "Time from signing a catalog update (by its author's clock) to its acceptance by this node."
         return [
-            MetricFamily("coopnode_items_total", "counter", items_help, items),
-            MetricFamily("coopnode_head_lag_seconds", "histogram", lag_help, [({}, self._lag)]),
+            MetricFamily("coopnode_ingested_items_total", "counter", items_help, items),
+            MetricFamily("coopnode_catalog_update_lag_seconds", "histogram", lag_help, [({}, self._lag)]),
         ]

@@ -1,37 +1,29 @@
-"""Operations to create a co-op, invite members, show status and override publishing safeguards."""
+"""Operations to create a co-op, show it and invite members."""
 
 from __future__ import annotations
 
 import msgspec
 
-from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.errors import InvalidInputError
-from coopnode.common.schemas import Json
 from coopnode.core.charter_presets import CHARTER_PRESETS
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.rpc import LegacyOperation, mutation, query
-from coopnode.governance.alerts import get_alerts, get_term_end_warning
+from coopnode.core.rpc import mutation, query
 from coopnode.governance.members.rpc_schemas import (
     CoopView,
     CreateCoop,
     CreatedCoop,
     CreatedInvitation,
     CreateInvitation,
-    ForcePublish,
     GetCoop,
     JoinCoop,
     JoinResult,
-    TakeOverPublishing,
 )
-from coopnode.governance.views import GovernanceView
 from coopnode.p2p import join
 from coopnode.p2p.address_policy import AddressKind, classify_url
 from coopnode.protocol.governance import parameters
-from coopnode.protocol.governance.state import DORMANT
 from coopnode.storage import Transaction
 
 MAX_INVITATION_DAYS = 366
@@ -94,74 +86,6 @@ def get_coop(tx: Transaction, context: NodeContext, request: GetCoop) -> CoopVie
     )
 
 
-def show_status(tx: Transaction, context: NodeContext) -> tuple[Json, PostCommit]:
-    """Return the node's status."""
-    membership = context.membership
-    catalog = CatalogReader(tx, context)
-    members = [] if membership is None else catalog.list_members()
-    own_head = context.publisher.get_own_head(tx)
-    entry = None if membership is None else membership.roster.members.get(context.member_id)
-    return {
-        "name": context.config.name,
-        "member": context.member_id.hex(),
-        "folder": str(context.data_dir.path),
-        "coop": None if membership is None else membership.roster.name,
-        "coop_id": None if membership is None else membership.coop_id.hex(),
-        "is_member": context.is_member,
-        "standing": None if entry is None else entry.status,
-        "page": None if membership is None else membership.roster.slot,
-        "votes_waiting": 0 if membership is None else len(GovernanceView(tx, context, catalog).list_awaiting_ballot()),
-        "members": members,
-        "coverage": None if membership is None else catalog.get_coverage(),
-        "replica": publication_status.get_replication_status(context, members),
-        "own_head": None
-        if own_head is None
-        else {"epoch": own_head.version.epoch, "rev": own_head.version.rev, "records": own_head.record_count},
-        "frontier": tx.gossip_items.get_frontier().hex(),
-        "parked": context.ingest.deferred_count,
-        "refused": tx.meta.get_rejection_counts(),
-        "contradictions": len(tx.gossip_items.list_evidence()),
-        "alarms": get_alerts(tx, context),
-        "notes": [
-            *publication_status.list_quota_warnings(context, own_head),
-            *publication_status.list_feed_warnings(tx),
-            *_membership_notes(context),
-        ],
-        "faults": publication_status.list_author_faults(tx, catalog),
-        **publication_status.legacy_publication_status(tx, context),
-    }, PostCommit()
-
-
-def _membership_notes(context: NodeContext) -> list[str]:
-    """Return notes for the operator about dormancy and the tellers' term of office."""
-    if context.membership is None:
-        return []
-    state = context.membership.roster
-    entry, term_note = state.members.get(context.member_id), get_term_end_warning(state, context.env.now_ms())
-    is_dormant = context.is_member and entry is not None and entry.status == DORMANT
-    dormant_note = "Your membership is dormant, so you cannot vote. Run `coopnode coop reactivate` to reactivate it."
-    return [*([dormant_note] if is_dormant else []), *([] if term_note is None else [term_note])]
-
-
-def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> tuple[PublishResult, PostCommit]:
-    """Publish even though too few members have responded."""
-    context.require_membership()
-    context.publisher.force_ready(tx, context.membership)
-    post_commit = context.process_pending(tx)
-    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
-
-
-def take_over_publishing(
-    tx: Transaction, context: NodeContext, request: TakeOverPublishing
-) -> tuple[PublishResult, PostCommit]:
-    """Make this node the member's active publisher."""
-    context.require_membership()
-    context.publisher.take_over(tx, context.membership)
-    post_commit = context.process_pending(tx)
-    post_commit.heads.extend(context.publisher.recovery_targets.values())
-    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
-
-
 def get_own_endpoints(context: NodeContext) -> list[str]:
     """Return the URLs at which other nodes can reach this one, according to its settings."""
     if context.config.hosting_url:  # new members contact our host, which is also in the co-op
@@ -184,7 +108,4 @@ OPERATIONS = (
     mutation(CreateCoop, create_coop),
     mutation(CreateInvitation, create_invitation),
     query(GetCoop, get_coop),
-    LegacyOperation("status", show_status, is_read_only=True),
-    mutation(ForcePublish, force_publish),
-    mutation(TakeOverPublishing, take_over_publishing),
 )

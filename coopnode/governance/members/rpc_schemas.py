@@ -6,7 +6,6 @@ from typing import Literal
 
 from msgspec import Struct
 
-from coopnode.catalog.rpc_schemas import PublishResult
 from coopnode.catalog.schemas import MemberSchema
 from coopnode.common.rpc import RpcRequest
 
@@ -86,14 +85,6 @@ class GetCoop(RpcRequest[CoopView], tag="coop.show"):
 
 
 # Publishing safeguards
-
-
-class ForcePublish(RpcRequest[PublishResult], tag="publish"):
-    """Publish even though too few members have responded since startup."""
-
-
-class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
-    """Resume publishing after another node with the same keys was detected."""
 
 
 # Membership

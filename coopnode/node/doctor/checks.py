@@ -220,7 +220,7 @@ def _check_database(tx: Transaction, keys: MemberKeys | None, is_timed_out: Dead
         yield note_result(
             "database",
             "The database check timed out before it was complete.",
-            "Run `coopnode doctor --long` for a full check.",
+            "Run `coopnode doctor --full` for a full check.",
         )
     elif not is_damaged:
         yield ok_result("database", "The database is intact: the chain, messages and catalogs match their signatures.")

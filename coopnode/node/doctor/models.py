@@ -9,10 +9,10 @@ from enum import Enum
 class CheckStatus(Enum):
     """The severity of a check result."""
 
-    OK = "good"
+    OK = "ok"
     NOTE = "note"
     """Informational; no action is required."""
-    ERROR = "wrong"
+    ERROR = "error"
 
 
 @dataclass(frozen=True, slots=True)

@@ -60,7 +60,7 @@ class TenantSupervisor:
         """Start all enabled tenants. `url` is the host's public URL; `sellers_url` is the setting of that name."""
         self._url, self._sellers_url = url.rstrip("/"), sellers_url
         for tenant in self.tenants.list_all():
-            if tenant.status is not TenantStatus.OPEN:
+            if tenant.status is not TenantStatus.ACTIVE:
                 continue
             if keystore.is_encrypted(tenant.data_dir.keys):
                 log.warning("Hosted seller '%s' has encrypted keys and is waiting for the passphrase", tenant.name)
@@ -78,7 +78,7 @@ class TenantSupervisor:
         The passphrase is kept in memory for restarts.
         """
         tenant = self.tenants.get(name)
-        if tenant.status is not TenantStatus.OPEN:
+        if tenant.status is not TenantStatus.ACTIVE:
             raise NodeError("This seller's node cannot run here: it was stopped or has moved.")
         if name not in self._processes:
             # Report a wrong passphrase now instead of in the tenant's log.
@@ -91,7 +91,7 @@ class TenantSupervisor:
         if name in self._processes:
             return False
         tenant = self.tenants.get(name)
-        return tenant.status is TenantStatus.OPEN and keystore.is_encrypted(tenant.data_dir.keys)
+        return tenant.status is TenantStatus.ACTIVE and keystore.is_encrypted(tenant.data_dir.keys)
 
     async def wait_for_tenant(self, name: str) -> tuple[HostedTenant, str]:
         """Like `locate_tenant`, but wait while the tenant is starting."""
@@ -147,7 +147,7 @@ class TenantSupervisor:
             if tenant.status is TenantStatus.MOVED:
                 raise NodeError("This shop has moved to another address.", status=410, code="moved")
             if (
-                not self._url and tenant.status is TenantStatus.OPEN
+                not self._url and tenant.status is TenantStatus.ACTIVE
             ):  # the host accepts requests shortly before `start` is called
                 raise self._starting_error()
             raise NodeError("This shop is currently closed.", status=503, code="closed")
@@ -170,7 +170,7 @@ class TenantSupervisor:
         """Start supervising a tenant, unless it was started, stopped or moved in the meantime."""
         if self._stopping or tenant.name in self._processes:
             return
-        if self.tenants.get(tenant.name).status is TenantStatus.OPEN:
+        if self.tenants.get(tenant.name).status is TenantStatus.ACTIVE:
             self._supervise(tenant, passphrase)
 
     def _supervise(self, tenant: HostedTenant, passphrase: str | None) -> None:

@@ -29,7 +29,7 @@ _NAME = re.compile("[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?")
 class TenantStatus(StrEnum):
     """Whether a tenant may run on this host."""
 
-    OPEN = "open"
+    ACTIVE = "active"
     STOPPED = "stopped"
     """Stopped by the host, and can be restarted."""
     MOVED = "moved"
@@ -45,7 +45,7 @@ class HostedTenant:
     data_dir: DataDirectory = field(compare=False)
     member: str
     """The member ID in hex."""
-    status: TenantStatus = TenantStatus.OPEN
+    status: TenantStatus = TenantStatus.ACTIVE
     max_listings: int = DEFAULT_MAX_LISTINGS
     max_disk_mb: int = DEFAULT_MAX_DISK_MB
 
@@ -98,7 +98,7 @@ class TenantRegistry:
                 name,
                 self.get_data_dir(name),
                 str(settings["member"]),
-                TenantStatus(settings["standing"]),
+                TenantStatus(settings["status"]),
                 int(settings["max_listings"]),
                 int(settings["max_disk_mb"]),
             )
@@ -127,7 +127,7 @@ class TenantRegistry:
         """Write a tenant's settings durably."""
         settings = {
             "member": tenant.member,
-            "standing": tenant.status.value,
+            "status": tenant.status.value,
             "max_listings": tenant.max_listings,
             "max_disk_mb": tenant.max_disk_mb,
         }

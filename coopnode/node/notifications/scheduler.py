@@ -14,7 +14,6 @@ from dataclasses import dataclass
 import aiohttp
 
 from coopnode.common import i18n
-from coopnode.common.schemas import Json
 from coopnode.core.context import NodeContext
 from coopnode.governance import labels as governance_labels
 from coopnode.governance.alerts import get_alerts, get_term_end_warning
@@ -26,6 +25,7 @@ from coopnode.node.notifications.channels import (
     OutgoingNotification,
     get_configured_channels,
 )
+from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.node.runtime import NodeRuntime
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.governance.state import CoopState
@@ -191,7 +191,7 @@ async def _send_due(
         await node.write(source.mark_sent, context, notification.notification_id, channel.kind)
 
 
-async def send_test_notification(node: NodeRuntime) -> list[Json]:
+async def send_test_notification(node: NodeRuntime) -> list[ChannelTestResult]:
     """Send the operator a test notification on each channel and return the result for each."""
     context, results = node.context, []
     membership = context.require_membership()
@@ -208,5 +208,5 @@ async def send_test_notification(node: NodeRuntime) -> list[Json]:
                 failure = ""
             except NotificationDeliveryError as error:
                 failure = str(error)
-            results.append({"way": channel.kind.value, "why": failure})
+            results.append(ChannelTestResult(channel.kind.name.lower(), failure))
     return results

@@ -27,7 +27,7 @@ def set_pickup_route(tx: Transaction, context: NodeContext, *, name: str, data: 
     profile = own_records.get_own_record(tx, context, PROFILE, PROFILE_KEY)
     if profile is None or "place" not in records.decode_record(PROFILE, PROFILE_KEY, profile):
         raise InvalidInputError(
-            "Set your location first with `coopnode profile set --place LAT,LON`. Pickup routes start there."
+            "Set your location first with `coopnode profile set --location LAT,LON`. Pickup routes start there."
         )
     post_commit = own_records.publish_records(
         tx, context, [(POLICY, _make_key(name), {"kind": PICKUP_ROUTE_KIND, "name": name, **data})]

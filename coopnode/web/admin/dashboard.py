@@ -9,13 +9,13 @@ from aiohttp import web
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
 from coopnode.common.schemas import Json
-from coopnode.governance.members import founding
 from coopnode.governance.views import GovernanceView
+from coopnode.node import operations as node_operations
 from coopnode.node.registry import require_operation
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth
-from coopnode.web.control_socket import list_connected_peers
-from coopnode.web.monitoring import peer_status as monitoring_peer_status
+from coopnode.web.monitoring import peer_status
 from coopnode.web.monitoring.readiness import READINESS_KEY
 
 MAX_DASHBOARD_ITEMS = 5
@@ -41,7 +41,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
                 "waiting": GovernanceView(tx, node.context, catalog).list_awaiting_ballot(),
                 "linked": peer_count,
                 "others": max(0, catalog.get_coverage()["members"] - 1),
-                "publication": publication_status.legacy_publication_status(tx, node.context),
+                "publication": publication_status.get_publication_status(tx, node.context),
                 "notes": publication_status.list_feed_warnings(tx),
                 "rooms": [room for room in rooms if room["waits_for"] or room["news"]][:MAX_DASHBOARD_ITEMS],
                 "answers": sum(
@@ -55,23 +55,21 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
 
     async def show_health(request: web.Request) -> web.StreamResponse:
         """Show peer connections and replication status in non-technical terms."""
-        peers_by_member = {peer["member"]: peer for peer in await list_connected_peers(node)}
-        snapshot, reasons = (
-            monitoring_peer_status.take_snapshot(node),
-            await request.app[READINESS_KEY].get_unready_reasons(),
-        )
+        connected_members = {member_id.hex() for member_id in node.gossiper.get_connections()}
+        snapshot = peer_status.take_snapshot(node)
+        unready_reasons = await request.app[READINESS_KEY].get_unready_reasons()
 
         def build(tx: Transaction, catalog: CatalogReader) -> Json:
-            status, _unused = founding.show_status(tx, node.context)
-            others = [member for member in status["members"] if member["member"] != node.context.member_id.hex()]
-            peer_status = monitoring_peer_status.format_peer_status(snapshot, node, catalog)
+            status = node_operations.get_status(tx, node.context, GetStatus())
+            restrictions = peer_status.format_restrictions(snapshot, node, catalog)
             return {
-                "members": [member | {"link": peers_by_member.get(member["member"])} for member in others],
-                "linked": len(peers_by_member),
-                "publication": {name: status[name] for name in ("publishing", "why", "waiting")},
-                "notes": [*reasons, *status["notes"]],
-                "faults": status["faults"],
-                "told": [*peer_status["throttled"], *peer_status["dropped"]],
+                "members": [member for member in status.members if member.member != status.member],
+                "connected_members": connected_members,
+                "peer_count": len(connected_members),
+                "publication": status.publication,
+                "warnings": [*unready_reasons, *status.warnings],
+                "faults": status.faults,
+                "restrictions": [*restrictions.throttled, *restrictions.banned],
                 "url": node.context.config.public_url or node.url,
                 "is_hosted": bool(node.context.config.hosting_url),
             }

@@ -8,10 +8,12 @@ from decimal import Decimal, InvalidOperation
 from aiohttp import web
 
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import CoordinatesSchema
 from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.common.i18n import translate_message
 from coopnode.common.schemas import Json
 from coopnode.goal_rooms import testimonial_operations
+from coopnode.node.rpc_schemas import ProfileInput, SetProfile
 from coopnode.shopping import opening_hours
 from coopnode.storage import Transaction
 from coopnode.web.admin.auth import AdminAuth, Form, see_other
@@ -34,7 +36,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
             member = catalog.get_member(admin.node.context.member_id)
             values = _to_form_values(member["profile"], member["name"]) if form is None else dict(form)
             return {
-                "one": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
+                "profile": {name: values.get(name, "") for name in (*TEXT_FIELDS, "languages", "place")},
                 "error_message": error_message,
                 **testimonial_operations.serialize_received_testimonials(tx, admin.node.context, catalog),
             }
@@ -44,7 +46,7 @@ def create_routes(admin: AdminAuth) -> Iterator[web.RouteDef]:
     async def save_profile(request: web.Request, form: Form) -> web.StreamResponse:
         """Save the shop's profile."""
         try:
-            await admin.run_operation("profile.set", profile=_parse_form(form))
+            await admin.node.execute(SetProfile(_parse_form(form)))
         except NodeError as error:
             return await render(request, form, translate_message(error), 400)
         return see_other(f"/members/{admin.node.context.member_id.hex()}")
@@ -75,19 +77,17 @@ def _to_form_values(profile: Json, name: str) -> Json:
     return values
 
 
-def _parse_form(form: Form) -> Json:
+def _parse_form(form: Form) -> ProfileInput:
     """Parse the profile form. Raises InvalidInputError."""
-    profile: Json = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").strip().replace("\r\n", "\n"))}
-    if "country" in profile:
-        profile["country"] = profile["country"].upper()
+    texts = {name: text for name in TEXT_FIELDS if (text := form.get(name, "").strip().replace("\r\n", "\n"))}
+    if "country" in texts:
+        texts["country"] = texts["country"].upper()
     languages = [language.strip() for language in form.get("languages", "").split(",") if language.strip()]
-    if languages:
-        profile["languages"] = languages
-    coordinates = form.get("place", "").strip()
-    if coordinates:
+    place = None
+    if coordinates := form.get("place", "").strip():
         try:
             latitude, longitude = (int(Decimal(part.strip()) * DEGREE_E7) for part in coordinates.split(","))
         except (ValueError, InvalidOperation, OverflowError):
             raise InvalidInputError("Enter the location as coordinates, such as 47.05123, 8.30590.") from None
-        profile["place"] = {"lat_e7": latitude, "lon_e7": longitude}
-    return profile
+        place = CoordinatesSchema(lat_e7=latitude, lon_e7=longitude)
+    return ProfileInput(languages=languages or None, place=place, **texts)

@@ -10,6 +10,7 @@ from base64 import b64encode
 from collections.abc import Callable, Iterator
 
 from aiohttp import ETag, web
+from msgspec import structs
 
 import coopnode
 from coopnode.catalog.queries import CatalogCache, CatalogReader
@@ -152,7 +153,7 @@ def create_routes(node: NodeRuntime, cache: CatalogCache) -> Iterator[web.RouteD
             request,
             lambda tx, catalog: {
                 **get_node_status(node, tx, catalog),
-                **peer_status.format_peer_status(snapshot, node, catalog),
+                **structs.asdict(peer_status.format_restrictions(snapshot, node, catalog)),
             },
             etag_suffix=snapshot.etag_suffix,
         )
@@ -339,7 +340,7 @@ def get_node_status(node: NodeRuntime, tx: Transaction, catalog: CatalogReader) 
         "is_member": node.context.is_member,
         "coop": None if membership is None else membership.roster.name,
         "coop_id": None if membership is None else membership.coop_id.hex(),
-        "page": None if membership is None else membership.roster.slot,
+        "block": None if membership is None else membership.roster.slot,
         "frontier": tx.gossip_items.get_frontier().hex(),
         "replica": node.context.scope.replica.value,
         "coverage": catalog.get_coverage(),

@@ -1,4 +1,4 @@
-"""Reports throttled members and temporarily banned peers, for the operator and the public status API.
+"""Reports connected, throttled and banned peers and catalog downloads, for the operator and the public status API.
 
 The snapshot is taken on the event loop, which owns that state. Names are resolved on a reader thread.
 """
@@ -10,11 +10,21 @@ from dataclasses import dataclass
 
 from coopnode.catalog import publication_status
 from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.schemas import BannedPeerSchema, ThrottledMemberSchema
 from coopnode.common.i18n import _
-from coopnode.common.schemas import Json
+from coopnode.node.rpc_schemas import (
+    ConnectedPeer,
+    KnownPeerAddress,
+    PeerList,
+    PeerRestrictions,
+    StreamTransfer,
+    TransferReport,
+    TransferTotals,
+)
 from coopnode.node.runtime import NodeRuntime
 from coopnode.p2p.peer_bans import PeerBan
 from coopnode.p2p.quota_throttle import ThrottleBacklog
+from coopnode.p2p.sync.progress import StreamSyncProgress, sum_progress
 from coopnode.protocol.catalog.head import SignedHead
 
 
@@ -22,20 +32,20 @@ from coopnode.protocol.catalog.head import SignedHead
 class PeerStatusSnapshot:
     """Throttled and banned peers at one point in time."""
 
-    waiting: list[ThrottleBacklog]
-    too_large: list[SignedHead]
-    dropped: list[tuple[bytes, PeerBan]]
+    throttled: list[ThrottleBacklog]
+    oversized: list[SignedHead]
+    banned: list[tuple[bytes, PeerBan]]
     now_ms: int
     """Wall-clock time."""
-    steady_ms: int
+    monotonic_ms: int
 
     @property
     def etag_suffix(self) -> str:
         """A hash that changes when a throttle or ban starts or ends."""
         entries = [
-            *((entry.author, entry.kind) for entry in self.waiting),
-            *((head.stream.member_id, "catalog") for head in self.too_large),
-            *((member_id, ban.detail) for member_id, ban in self.dropped),
+            *((entry.author, entry.kind) for entry in self.throttled),
+            *((head.stream.member_id, "catalog") for head in self.oversized),
+            *((member_id, ban.detail) for member_id, ban in self.banned),
         ]
         return hashlib.sha256(repr(sorted(entries)).encode()).hexdigest()[:8]
 
@@ -52,20 +62,88 @@ def take_snapshot(node: NodeRuntime) -> PeerStatusSnapshot:
     )
 
 
-def format_peer_status(snapshot: PeerStatusSnapshot, node: NodeRuntime, catalog: CatalogReader) -> Json:
-    """Return the `throttled` and `dropped` fields of a status response."""
-    return {
-        "throttled": [
-            *(_format_throttled(snapshot, entry, node, catalog) for entry in snapshot.waiting),
-            *(_format_oversized(head, node, catalog) for head in snapshot.too_large),
+def format_restrictions(snapshot: PeerStatusSnapshot, node: NodeRuntime, catalog: CatalogReader) -> PeerRestrictions:
+    """Describe the throttled and banned members in a snapshot."""
+    return PeerRestrictions(
+        throttled=[
+            *(_format_throttled(snapshot, entry, node, catalog) for entry in snapshot.throttled),
+            *(_format_oversized(head, node, catalog) for head in snapshot.oversized),
         ],
-        "dropped": [_format_banned(snapshot, member_id, ban, catalog) for member_id, ban in snapshot.dropped],
-    }
+        banned=[_format_banned(snapshot, member_id, ban, catalog) for member_id, ban in snapshot.banned],
+    )
+
+
+async def get_restrictions(node: NodeRuntime) -> PeerRestrictions:
+    """Return the members that are throttled or banned now."""
+    snapshot = take_snapshot(node)
+    return await node.read(lambda tx: format_restrictions(snapshot, node, CatalogReader(tx, node.context)))
+
+
+async def list_peers(node: NodeRuntime) -> PeerList:
+    """Return the open connections, known addresses and restrictions."""
+    connections = sorted(node.gossiper.get_connections().items())
+    names = await get_member_names(node, [member_id for member_id, _connection in connections])
+    peers = [
+        ConnectedPeer(
+            member=member_id.hex(),
+            name=name,
+            url=connection.url,
+            replica=connection.replica.value,
+            connected_at_ms=connection.opened_ms,
+            bytes_in=connection.bytes_in,
+            bytes_out=connection.bytes_out,
+            queued_items=node.gossiper.broadcaster.get_queue_length(connection),
+        )
+        for (member_id, connection), name in zip(connections, names, strict=True)
+    ]
+    addresses = [
+        KnownPeerAddress(address.url, None if address.member_id is None else address.member_id.hex(), address.source)
+        for address in await node.read(lambda tx: tx.peers.list_addresses())
+    ]
+    return PeerList(peers, addresses, await get_restrictions(node))
+
+
+async def format_transfers(node: NodeRuntime, streams: list[StreamSyncProgress]) -> TransferReport:
+    """Describe catalog downloads, with member names and totals."""
+    names = await get_member_names(node, [entry.stream.member_id for entry in streams])
+    totals = sum_progress(streams)
+    return TransferReport(
+        streams=[
+            StreamTransfer(
+                member=entry.stream.member_id.hex(),
+                name=name,
+                stream=entry.stream.number,
+                records=entry.records,
+                synced_records=entry.synced_records,
+                missing_records=entry.missing,
+                bytes_in=entry.bytes_in,
+                peers=entry.peers,
+                records_per_second=round(entry.rate),
+                remaining_s=entry.remaining_s,
+                is_active=entry.is_active,
+            )
+            for entry, name in zip(streams, names, strict=True)
+        ],
+        totals=TransferTotals(
+            streams=totals.streams,
+            active_streams=totals.active_streams,
+            records=totals.records,
+            missing_records=totals.missing,
+            bytes_in=totals.bytes_in,
+            records_per_second=round(totals.rate),
+            remaining_s=totals.remaining_s,
+        ),
+    )
+
+
+async def get_member_names(node: NodeRuntime, member_ids: list[bytes]) -> list[str]:
+    """Return the display names of members, in the same order."""
+    return await node.read(lambda tx: list(map(CatalogReader(tx, node.context).get_member_name, member_ids)))
 
 
 def _format_throttled(
     snapshot: PeerStatusSnapshot, entry: ThrottleBacklog, node: NodeRuntime, catalog: CatalogReader
-) -> Json:
+) -> ThrottledMemberSchema:
     name = catalog.get_member_name(entry.author) if entry.author else _("Applicants")
     quota = node.context.get_quota(entry.author)
     if entry.kind == "heads":
@@ -89,48 +167,50 @@ def _format_throttled(
             rule=rule,
             number=entry.count,
         )
-    return {
-        "member": entry.author.hex() or None,
-        "name": name,
-        "what": entry.kind,
-        "until_ms": snapshot.now_ms + entry.wait_ms,
-        "text": text,
-    }
+    return ThrottledMemberSchema(
+        member=entry.author.hex() or None,
+        name=name,
+        kind="heads" if entry.kind == "heads" else "statements",
+        until_ms=snapshot.now_ms + entry.wait_ms,
+        text=text,
+    )
 
 
-def _format_oversized(head: SignedHead, node: NodeRuntime, catalog: CatalogReader) -> Json:
+def _format_oversized(head: SignedHead, node: NodeRuntime, catalog: CatalogReader) -> ThrottledMemberSchema:
     member_id = head.stream.member_id
     name = catalog.get_member_name(member_id)
     rule = publication_status.describe_size_excess(head, node.context.get_quota(member_id))
-    return {
-        "member": member_id.hex(),
-        "name": name,
-        "what": "catalog",
-        "until_ms": None,
-        "text": _(
+    return ThrottledMemberSchema(
+        member=member_id.hex(),
+        name=name,
+        kind="catalog",
+        until_ms=None,
+        text=_(
             "The catalog of {name} has {rule}. It is no longer synced, and the last synced version is shown.",
             name=name,
             rule=rule,
         ),
-    }
+    )
 
 
-def _format_banned(snapshot: PeerStatusSnapshot, member_id: bytes, ban: PeerBan, catalog: CatalogReader) -> Json:
+def _format_banned(
+    snapshot: PeerStatusSnapshot, member_id: bytes, ban: PeerBan, catalog: CatalogReader
+) -> BannedPeerSchema:
     name = catalog.get_member_name(member_id)
-    remaining_ms = max(0, ban.until_ms - snapshot.steady_ms)
+    remaining_ms = max(0, ban.until_ms - snapshot.monotonic_ms)
     minutes = -(-remaining_ms // 60_000)
-    return {
-        "member": member_id.hex(),
-        "name": name,
-        "why": ban.detail,
-        "until_ms": snapshot.now_ms + remaining_ms,
-        "text": _(
-            "The node of {name} is blocked for another {minutes} min: {why}.",
+    return BannedPeerSchema(
+        member=member_id.hex(),
+        name=name,
+        reason=ban.detail,
+        until_ms=snapshot.now_ms + remaining_ms,
+        text=_(
+            "The node of {name} is blocked for another {minutes} min: {reason}.",
             name=name,
             minutes=minutes,
-            why=ban.detail,
+            reason=ban.detail,
         ),
-    }
+    )
 
 
 def _ceil_seconds(milliseconds: int) -> int:

@@ -23,17 +23,17 @@ LOOP_LAG_BUCKETS_S = (0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0)
 LAG_SAMPLE_INTERVAL_S = 0.5
 LAG_WINDOW_SAMPLES = 120
 """Samples kept for the maximum lag: one minute's worth."""
-CLIENT_GONE_STATUS = "gone"
+CLIENT_GONE_STATUS = "client_closed"
 """Status label for requests whose client disconnected."""
 KIND_BY_PATH_PREFIX = {
     **dict.fromkeys(("api", "coop", "gossip", "list", "admin"), ""),
-    **dict.fromkeys(("healthz", "readyz", "metrics"), "watching"),
-    **dict.fromkeys(("cart", "order"), "buying"),
+    **dict.fromkeys(("healthz", "readyz", "metrics"), "monitoring"),
+    **dict.fromkeys(("cart", "order"), "checkout"),
     **dict.fromkeys(("room", "calendar", "goal"), "room"),
-    **dict.fromkeys(("static", "theme", "image", "images"), "file"),
+    **dict.fromkeys(("static", "theme", "image", "images"), "static"),
     "login": "admin",
-    "at": "hosted",
-    "webhooks": "feed",
+    "at": "tenant",
+    "webhooks": "webhook",
 }
 """Maps a route's first path segment to its label. "" means the segment itself."""
 
@@ -84,7 +84,7 @@ class RequestMetrics:
 
     async def lag_monitor_context(self, _: web.Application) -> AsyncIterator[None]:
         """Measure event loop lag for the lifetime of the application."""
-        task = asyncio.create_task(self._measure_lag(), name="delay")
+        task = asyncio.create_task(self._measure_lag(), name="loop-lag")
         yield
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
@@ -103,10 +103,12 @@ class RequestMetrics:
         requests = [({"kind": kind, "status": status}, count) for (kind, status), count in self.requests.items()]
         latencies = [({"kind": kind}, histogram) for kind, histogram in self._latency.items()]
         return [
-            MetricFamily("coopnode_requests_total", "counter", "Requests handled since startup.", requests),
-            MetricFamily("coopnode_request_seconds", "histogram", "Response time in seconds.", latencies),
+            MetricFamily("coopnode_http_requests_total", "counter", "HTTP requests handled since startup.", requests),
             MetricFamily(
-                "coopnode_loop_delay_seconds", "histogram", "Event loop lag in seconds.", [({}, self._loop_lag)]
+                "coopnode_http_request_duration_seconds", "histogram", "HTTP response time in seconds.", latencies
+            ),
+            MetricFamily(
+                "coopnode_event_loop_lag_seconds", "histogram", "Event loop lag in seconds.", [({}, self._loop_lag)]
             ),
         ]
 
@@ -115,10 +117,10 @@ def get_request_kind(request: web.Request) -> str:
     """Return the `kind` label for a request."""
     resource = request.match_info.route.resource
     if resource is None:
-        return "nothing"
+        return "unmatched"
     if resource.canonical in SEARCH_ROUTES:
         return "search"
     if resource.canonical.startswith("/coop/v1/mail"):
-        return "letter"
+        return "message"
     segment = resource.canonical.split("/")[1]
     return KIND_BY_PATH_PREFIX.get(segment, "page") or segment

@@ -15,9 +15,6 @@ from coopnode.node.registry import get_operation, require_operation
 from tests.support.members import InMemoryCoop
 from tests.unit.cli.runner import NodeCli
 
-# Fields that a running node adds to its status.
-RUNTIME_STATUS = {"url": "http://shop.test", "peers": 0, "vitals": {"reasons": []}}
-
 
 class InMemoryRpcClient:
     """Runs operations on an in-memory node in place of the control socket."""
@@ -39,8 +36,7 @@ class InMemoryRpcClient:
     def call(self, name: str, /, **arguments: Any) -> Any:
         operation, core = require_operation(name), self._net[self._name].context
         if operation.is_read_only:
-            response = core.database.read(operation.run_legacy, core, **arguments)[0]
-            return response | RUNTIME_STATUS if name == "status" else response
+            return core.database.read(operation.run_legacy, core, **arguments)[0]
         return self._net.run_operation(self._name, operation.run_legacy, **arguments)
 
     def close(self) -> None:

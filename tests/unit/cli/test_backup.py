@@ -40,7 +40,7 @@ def test_encrypted_backup_restores_into_another_directory(member: NodeCli, tmp_p
     assert "passphrase is wrong" in member.run_failing("backup", file, "--check", COOPNODE_PASSPHRASE="mill")
     (tmp_path / "secret").write_text("mill stone\n")
     environment = {"COOPNODE_PASSPHRASE_FILE": str(tmp_path / "secret")}
-    assert member.run_json("restore", file, str(tmp_path / "new"), **environment)["before"] is None
+    assert member.run_json("restore", file, str(tmp_path / "new"), **environment)["previous_path"] is None
     assert len(member.run_json("backup", str(tmp_path), "--keep", "1")["removed"]) == 1
     member.home = tmp_path / "new"
     assert member.list_skus() == ["1"]
@@ -72,7 +72,7 @@ def test_keys_are_encrypted_and_decrypted(member: NodeCli) -> None:
 def test_recovery_sheet_requires_the_current_recovery_key(tmp_path: Path) -> None:
     member = NodeCli(tmp_path)
     first, second = str(tmp_path / "first.html"), str(tmp_path / "second.html")
-    key = member.run_json("init", "--name", "Mill & Son", "--sheet", first)["recovery"]
+    key = member.run_json("init", "--name", "Mill & Son", "--sheet", first)["recovery_key"]
     page = Path(first).read_text("utf-8")
     assert key in page
     assert "Mill &amp; Son" in page

@@ -28,14 +28,14 @@ def test_migrate_to_postgresql_and_back(member: NodeCli, url: str) -> None:
     result = member.invoke("db", "migrate", url)
     assert result.exit_code == 0, result.output
     assert "verified all catalogs" in result.stdout
-    assert (member.home / "node.db.before").exists()
+    assert (member.home / "node.db.previous").exists()
     assert not (member.home / "node.db").exists()
     assert config.load_config(member.home / "config.toml").store == url
     assert member.list_skus() == ["A1", "B2"]
     member.invoke("stock", "remove", "A1")
-    assert member.run_json("doctor")["healthy"] is True
+    assert member.run_json("doctor")["is_healthy"] is True
     assert "already uses that database" in member.run_failing("db", "migrate", url)
-    assert member.run_json("db", "migrate", "sqlite")["before"] is None
+    assert member.run_json("db", "migrate", "sqlite")["previous_path"] is None
     assert config.load_config(member.home / "config.toml").store == ""
     assert member.list_skus() == ["B2"]
 

@@ -27,15 +27,15 @@ def test_healthy_node_reports_no_problems(member: NodeCli) -> None:
     result = member.invoke("doctor")
     assert result.exit_code == 0
     assert result.stdout.splitlines()[-1] == "No problems found."
-    assert member.run_json("doctor")["healthy"] is True
+    assert member.run_json("doctor")["is_healthy"] is True
 
 
 @pytest.mark.on_file
 def test_damaged_node_is_repaired(member: NodeCli) -> None:
     corrupt_database(member)
-    result = member.invoke("doctor", "--long")
+    result = member.invoke("doctor", "--full")
     assert result.exit_code == 1
-    assert "WRONG  1 catalog does not match its signature. Your own catalog is affected." in result.stdout
+    assert "ERROR  1 catalog does not match its signature. Your own catalog is affected." in result.stdout
     assert "coopnode doctor --repair" in result.stdout
     repair = member.invoke("doctor", "--repair")
     assert repair.exit_code == 0, repair.output

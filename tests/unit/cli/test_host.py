@@ -40,7 +40,7 @@ def test_adding_sellers_requires_a_running_node(host: NodeCli) -> None:
     assert "No node is running" in host.run_failing("host", "add", "anna")
     assert "No node is running" in host.run_failing("host", "start", "mill")
     assert "No node is running" in host.run_failing("host", "import", "file", "anna")
-    assert host.run_json("host", "list")["sellers"][0]["standing"] == "not running"
+    assert host.run_json("host", "list")["sellers"][0]["status"] == "not running"
 
 
 @pytest.mark.parametrize("command", [("login",), ("start",), ("stop",), ("remove",), ("export", "file")])
@@ -60,13 +60,13 @@ def test_removing_the_only_copy_of_keys_requires_a_flag(host: NodeCli) -> None:
 def test_exported_seller_cannot_be_started(host: NodeCli) -> None:
     existing = Path(host.write_file("something", "there"))
     assert "already exists" in host.run_failing("host", "export", "mill", str(existing))
-    assert TenantRegistry(DataDirectory(host.home)).get("mill").status is TenantStatus.OPEN, "the status is unchanged"
+    assert TenantRegistry(DataDirectory(host.home)).get("mill").status is TenantStatus.ACTIVE, "the status is unchanged"
     missing = host.work_dir / "nowhere" / "mill.coopnode"
     assert "No such file" in host.run_failing("host", "export", "mill", str(missing))
     assert TenantRegistry(DataDirectory(host.home)).get("mill").status is TenantStatus.STOPPED, (
         "the seller can be restarted"
     )
-    assert host.run_json("host", "stop", "mill")["standing"] == "stopped"
+    assert host.run_json("host", "stop", "mill")["status"] == "stopped"
     packed = host.run_json("host", "export", "mill", str(host.work_dir / "mill.coopnode"))
     assert len(packed["code"]) == 39
     assert "has moved" in host.run_failing("host", "start", "mill")

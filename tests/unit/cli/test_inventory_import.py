@@ -21,7 +21,7 @@ def member(tmp_path: Path) -> NodeCli:
 
 def test_invalid_row_aborts_the_import(member: NodeCli) -> None:
     member.invoke("stock", "import", member.write_file(VALID_CSV))
-    before = member.run_json("status")["own_head"]
+    before = member.run_json("status")["published_version"]
     result = member.invoke("stock", "import", member.write_file(INVALID_CSV))
     assert result.exit_code == 1
     errors = result.stderr.splitlines()
@@ -31,7 +31,7 @@ def test_invalid_row_aborts_the_import(member: NodeCli) -> None:
     assert "minus one" in errors[1]
     assert "2 invalid rows: nothing was changed" in errors[2]
     assert member.list_skus() == ["A1", "B2"]
-    assert member.run_json("status")["own_head"] == before
+    assert member.run_json("status")["published_version"] == before
 
 
 def test_unreadable_file_suggests_a_readable_location(member: NodeCli, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -202,7 +202,7 @@ def test_example_inventories_import_cleanly(member: NodeCli, path: Path) -> None
 def test_export_import_round_trip_changes_nothing(member: NodeCli, extension: str) -> None:
     member.invoke("stock", "import", str(EXAMPLE_INVENTORIES / "mill-and-bakery.csv"))
     member.invoke("stock", "import", member.write_file(CSV_HEADER + "=1+1,-5 % on <b>bread</b>,4.20,EUR,1.234\n"))
-    before = member.run_json("status")["own_head"]
+    before = member.run_json("status")["published_version"]
     file = member.work_dir / f"all.{extension}"
     written = member.invoke("stock", "export", str(file)).stdout
     assert written == f"{len(member.list_skus())} products written to {file}.\n"
@@ -210,7 +210,7 @@ def test_export_import_round_trip_changes_nothing(member: NodeCli, extension: st
     assert (differences["new"], differences["changed"], differences["missing"], differences["bad"]) == (0, 0, 0, 0)
     assert differences["same"] == len(member.list_skus()) > 50
     member.invoke("stock", "import", str(file))
-    assert member.run_json("status")["own_head"] == before
+    assert member.run_json("status")["published_version"] == before
 
 
 def test_invalid_export_target_is_reported(member: NodeCli) -> None:

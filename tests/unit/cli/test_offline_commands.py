@@ -51,7 +51,7 @@ def test_home_option_overrides_environment(member: NodeCli) -> None:
     member.init_node()
     elsewhere = NodeCli(member.work_dir)
     result = elsewhere.invoke("status", "--json", COOPNODE_HOME="/nowhere")
-    assert json.loads(result.stdout)["folder"] == str(member.home)
+    assert json.loads(result.stdout)["data_dir"] == str(member.home)
 
 
 def test_commands_that_need_a_coop_say_so(member: NodeCli) -> None:
@@ -179,13 +179,13 @@ def test_coop_create_show_invite(member: NodeCli) -> None:
 
 def test_profile_status_takeover_publish(member: NodeCli) -> None:
     member.init_node()
-    args = ("--country", "DE", "--place", "52.5163,13.3777", "--language", "de", "--language", "en")
+    args = ("--country", "DE", "--location", "52.5163,13.3777", "--language", "de", "--language", "en")
     assert member.invoke("profile", "set", *args, "--address", "Street 1").exit_code == 0
     profile = member.run_json("coop", "show")["members"][0]["profile"]
     assert profile["place"] == {"lat_e7": 525_163_000, "lon_e7": 133_777_000}
     assert (profile["name"], profile["languages"]) == ("Mill", ["de", "en"])
     for place in ("somewhere", "1", "1,2,3", "1e999,1", "100,0"):
-        member.run_failing("profile", "set", "--place", place)
+        member.run_failing("profile", "set", "--location", place)
     for command in ("takeover", "publish --force", "status", "coop show"):
         assert member.invoke(*command.split()).exit_code == 0
         assert member.run_json(*command.split())
@@ -197,7 +197,7 @@ def test_profile_status_takeover_publish(member: NodeCli) -> None:
 def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
     member.invoke("init", "--port", "0")
     second = NodeCli(member.work_dir / "second")
-    recovery = second.run_json("init", "--name", "Mill")["recovery"]
+    recovery = second.run_json("init", "--name", "Mill")["recovery_key"]
     second.invoke("coop", "create", "Valley")
     second.invoke("stock", "import", second.write_file(VALID_CSV))
     before = second.run_json("status")
@@ -205,7 +205,7 @@ def test_key_rotation_keeps_member_id_and_inventory(member: NodeCli) -> None:
     assert second.invoke("key", "rotate", "--recovery", stdin=f"{recovery.lower()}\n").exit_code == 0
     after = second.run_json("status")
     assert after["member"] == before["member"]
-    assert after["own_head"]["epoch"] == 2 * EPOCHS_PER_KEY
+    assert after["published_version"]["epoch"] == 2 * EPOCHS_PER_KEY
     assert second.list_skus() == ["A1", "B2"]
     assert "Check the recovery sheet" in second.run_failing("key", "rotate", "--recovery", stdin=f"{recovery[:-1]}2\n")
     assert "Check the recovery sheet" in second.run_failing(

@@ -29,10 +29,10 @@ def member(tmp_path: Path) -> NodeCli:
 def test_run_serves_until_stopped(member: NodeCli) -> None:
     with member.run_node() as process:
         status = member.run_json("status")
-        assert status["runs"] is True
-        with urlopen(f"{status['url']}/api/v1/members") as response:
+        assert status["runtime"] is not None
+        with urlopen(f"{status['runtime']['url']}/api/v1/members") as response:
             assert [entry["name"] for entry in json.load(response)["members"]] == ["Mill"]
-        assert f"running at {status['url']}" in member.invoke("status").stdout
+        assert f"running at {status['runtime']['url']}" in member.invoke("status").stdout
         assert "is already running" in member.run_failing("run")
         assert member.run_json("stop") == {"stopped": True}
         assert process.wait(60) == 0
@@ -61,7 +61,7 @@ def test_stock_commands_use_the_running_node(member: NodeCli) -> None:
     with member.run_node():
         response = member.run_json("stock", "import", member.write_file(VALID_CSV))
         assert (response["articles"], response["waiting"], response["publishing"]) == (2, 0, "ready")
-        wait_until(lambda: member.run_json("status")["searchable"])
+        wait_until(lambda: member.run_json("status")["runtime"]["is_searchable"])
         assert [entry["sku"] for entry in member.run_json("search", "bread")["listings"]] == ["A1"]
         assert member.invoke("stock", "set", "A1", "2.5").exit_code == 0
         assert member.run_json("stock", "list")["articles"][0]["quantity"] == "2.5"
@@ -82,7 +82,7 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         wait_until(lambda: bool(member.run_json("vote", "show", poll)["state"] == "notice"))
         assert "Voting has not started" in member.run_failing("vote", "cast", poll, "yes")
         assert len(member.run_json("vote", "show")["proposals"]) == 1
-        assert member.run_json("coop", "invite")["endpoints"] == [member.run_json("status")["url"]]
+        assert member.run_json("coop", "invite")["endpoints"] == [member.run_json("status")["runtime"]["url"]]
         assert member.run_json("coop", "show")["coop"] == "Valley"
         assert member.invoke("stock", "import", member.write_file(VALID_CSV)).exit_code == 0
         assert member.run_json("key", "rotate")["epoch"] == EPOCHS_PER_KEY
@@ -90,7 +90,7 @@ def test_other_commands_use_the_running_node(member: NodeCli) -> None:
         assert member.invoke("publish", "--force").exit_code == 0
         assert "already" in member.run_failing("coop", "create", "Hill")
     assert (
-        member.run_json("status")["own_head"]["epoch"] > EPOCHS_PER_KEY
+        member.run_json("status")["published_version"]["epoch"] > EPOCHS_PER_KEY
     )  # The key rotation and the takeover each advance the epoch.
 
 
@@ -110,10 +110,10 @@ def test_data_directory_is_usable_after_a_kill(member: NodeCli) -> None:
         process.kill()
         process.wait(60)
         assert (member.home / "control.json").exists()
-        assert member.run_json("status")["runs"] is False
+        assert member.run_json("status")["runtime"] is None
         assert member.list_skus() == ["A1", "B2"]
     with member.run_node():
-        assert member.run_json("status")["runs"] is True
+        assert member.run_json("status")["runtime"] is not None
 
 
 def test_long_data_directory_path_relocates_the_socket(tmp_path: Path) -> None:
@@ -122,7 +122,7 @@ def test_long_data_directory_path_relocates_the_socket(tmp_path: Path) -> None:
         control_file = read_runtime_info(DataDirectory(member.home))
         assert control_file is not None
         assert control_file.socket.parent != member.home
-        assert member.run_json("status")["runs"] is True
+        assert member.run_json("status")["runtime"] is not None
     assert not control_file.socket.parent.exists()
 
 
@@ -177,8 +177,9 @@ def test_status_watch_streams_updates(member: NodeCli) -> None:
         process.send_signal(signal.SIGINT)
         code, rest, err = wait_for_exit(process)
         assert (code, err) == (0, "")
-        assert all("vitals" in json.loads(line) for line in rest.splitlines())
-    assert all(entry["vitals"]["is_ready"] and entry["vitals"]["members"] == 1 for entry in updates)
+        assert all(json.loads(line)["runtime"] for line in rest.splitlines())
+    samples = [update["runtime"]["metrics"] for update in updates]
+    assert all(sample["process"]["is_ready"] and sample["database"]["members"] == 1 for sample in samples)
 
 
 async def send_text_frame(url: str) -> None:
@@ -191,7 +192,7 @@ async def send_text_frame(url: str) -> None:
 
 def test_log_format_follows_settings(member: NodeCli) -> None:
     with member.run_node(COOPNODE_LOG_FORMAT="json") as process:
-        asyncio.run(send_text_frame(member.run_json("status")["url"]))
+        asyncio.run(send_text_frame(member.run_json("status")["runtime"]["url"]))
         process.send_signal(signal.SIGTERM)
         _, _, err = wait_for_exit(process)
     records = [json.loads(line) for line in err.splitlines() if line.startswith("{")]

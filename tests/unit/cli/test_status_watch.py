@@ -2,63 +2,78 @@
 
 from __future__ import annotations
 
-from typing import Any
+from unittest.mock import Mock
 
 import pytest
+from msgspec.structs import replace
 
 from coopnode.cli.commands import status_watch
+from coopnode.cli.rpc_client import RpcClient
+from coopnode.node.metric_schemas import DatabaseMetrics, NodeMetrics, ProcessMetrics
+from coopnode.node.operations import get_status
+from coopnode.node.rpc_schemas import (
+    GetStatus,
+    NodeStatus,
+    PeerRestrictions,
+    RuntimeStatus,
+    StatusAlert,
+    TransferReport,
+    TransferTotals,
+)
+from tests.support.members import InMemoryCoop
 
-METRICS = {
-    "is_ready": True,
-    "reasons": [],
-    "requests": 100,
-    "failures": 1,
-    "longest_delay_s": 0.004,
-    "members": 4,
-    "links": 3,
-    "received_bytes": 5_000,
-    "sent_bytes": 0,
-    "listings": 1_234,
-    "missing_records": 0,
-    "index_age_s": 0.0,
-    "letters_waiting": 0,
-    "oldest_letter_s": 0,
-    "orders_waiting": 2,
-    "votes_open": 1,
-    "votes_waiting": 0,
-    "page": 7,
-    "free_bytes": 5_000_000_000,
-    "database_bytes": 12_000_000,
-    "memory_bytes": 80_000_000,
-}
-STATUS: dict[str, Any] = {"name": "Mill", "url": "http://127.0.0.1:8420", "alarms": [], "notes": [], "vitals": METRICS}
+DATABASE = DatabaseMetrics(
+    members=4,
+    finalized_slot=7,
+    open_polls=1,
+    polls_awaiting_ballot=0,
+    listings=1_234,
+    unpublished_records=0,
+    outbox_messages=0,
+    oldest_message_age_s=0,
+    orders_awaiting_action=2,
+)
+PROCESS = ProcessMetrics(
+    is_ready=True,
+    connected_peers=3,
+    received_bytes=5_000,
+    sent_bytes=0,
+    missing_records=0,
+    index_lag_s=0.0,
+    workers=0,
+    free_bytes=5_000_000_000,
+    database_bytes=12_000_000,
+    memory_bytes=80_000_000,
+    open_files=20,
+    cpu_s=1.0,
+)
+METRICS = NodeMetrics(DATABASE, PROCESS, http_requests=100, http_server_errors=1, max_loop_lag_s=0.004)
+RUNTIME = RuntimeStatus(
+    url="http://127.0.0.1:8420",
+    is_searchable=True,
+    warnings=[],
+    transfers=TransferReport([], TransferTotals(0, 0, 0, 0, 0, 0, None)),
+    forwarded_queries={},
+    restrictions=PeerRestrictions([], []),
+    metrics=METRICS,
+)
 
 
-class FakeClient:
-    """Returns the given responses, then simulates Ctrl-C."""
-
-    is_running = True
-
-    def __init__(self, *responses: dict[str, Any]) -> None:
-        self._responses = list(responses)
-
-    def call(self, name: str, /, **_: Any) -> dict[str, Any]:
-        assert name == "status"
-        if not self._responses:
-            raise KeyboardInterrupt
-        return self._responses.pop(0)
-
-    def execute(self, request: object) -> Any:
-        """Fail; the display uses no typed operations."""
-        raise AssertionError(request)
-
-    def close(self) -> None:
-        """Do nothing; the client holds no resources."""
+@pytest.fixture
+def status(net: InMemoryCoop) -> NodeStatus:
+    net.create_coop("mill")
+    context = net["mill"].context
+    return replace(context.database.read(get_status, context, GetStatus()), runtime=RUNTIME)
 
 
-def test_healthy_node_shows_no_warnings() -> None:
-    before = METRICS | {"requests": 80, "received_bytes": 1_000}
-    rows = dict(status_watch.build_status_rows(STATUS, before, 2.0))
+def make_client(*responses: NodeStatus) -> Mock:
+    """Return an RPC client that returns the given responses, then simulates Ctrl-C."""
+    return Mock(spec=RpcClient, execute=Mock(side_effect=[*responses, KeyboardInterrupt]))
+
+
+def test_healthy_node_shows_no_warnings(status: NodeStatus) -> None:
+    before = replace(METRICS, http_requests=80, process=replace(PROCESS, received_bytes=1_000))
+    rows = dict(status_watch.build_status_rows(status, before, 2.0))
     assert rows["Status"] == "ready"
     assert "Warning" not in rows
     assert rows["Requests"] == "10.0 per second, 1 failed since startup"
@@ -67,10 +82,13 @@ def test_healthy_node_shows_no_warnings() -> None:
     assert rows["Outbox"] == "all delivered"
 
 
-def test_warnings_are_listed_first() -> None:
-    problems = {"is_ready": False, "reasons": ["The disk is full."], "letters_waiting": 2, "oldest_letter_s": 7_200}
-    metrics = METRICS | problems | {"index_age_s": 90.5, "missing_records": 5, "votes_waiting": 1}
-    rows = status_watch.build_status_rows(STATUS | {"alarms": [{"text": "Beware."}], "vitals": metrics}, None, 0.0)
+def test_warnings_are_listed_first(status: NodeStatus) -> None:
+    database = replace(DATABASE, outbox_messages=2, oldest_message_age_s=7_200, polls_awaiting_ballot=1)
+    process = replace(PROCESS, is_ready=False, index_lag_s=90.5, missing_records=5)
+    metrics = replace(METRICS, database=database, process=process)
+    status.runtime = replace(RUNTIME, warnings=["The disk is full."], metrics=metrics)
+    status.alerts = [StatusAlert("Beware.", None)]
+    rows = status_watch.build_status_rows(status, None, 0.0)
     assert rows[1:4] == [("Status", "NOT READY"), ("Warning", "The disk is full."), ("Warning", "Beware.")]
     assert dict(rows)["Outbox"] == "2 pending, the oldest for 2 h"
     assert dict(rows)["Listings"] == "1,234, 5 records syncing; search index 1 min behind"
@@ -78,11 +96,11 @@ def test_warnings_are_listed_first() -> None:
 
 @pytest.mark.parametrize("is_terminal", [False, True])
 def test_display_refreshes_until_interrupted(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], *, is_terminal: bool
+    status: NodeStatus, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], *, is_terminal: bool
 ) -> None:
     monkeypatch.setattr(status_watch, "POLL_INTERVAL_S", 0)
     monkeypatch.setattr("sys.stdout.isatty", lambda: is_terminal)
-    status_watch.watch_status(FakeClient(STATUS, STATUS | {"name": "Mill \x1b[2J"}), as_json=False)
+    status_watch.watch_status(make_client(status, replace(status, name="Mill \x1b[2J")), as_json=False)
     output = capsys.readouterr().out
     assert output.count("1,234") == 2
     assert "\x1b[2J" not in output.replace("\x1b[2J\x1b[H", "")

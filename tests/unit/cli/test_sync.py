@@ -8,26 +8,52 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
+from coopnode.catalog.rpc_schemas import AuthorFault
 from coopnode.cli import output
-from coopnode.cli.commands import sync
+from coopnode.cli.commands import status, sync
+from coopnode.node.rpc_schemas import StreamTransfer, SyncReport, TransferReport, TransferTotals
 from tests.unit.cli.runner import VALID_CSV, NodeCli, wait_until
 
-
-def make_progress_row(**changes: Any) -> dict[str, Any]:
-    counts = {"member": "ab" * 20, "name": "Mill", "stream": 0, "records": 40_000, "done": 12_000, "missing": 28_000}
-    rates = {"bytes_in": 1_234_567, "peers": 2, "rate": 7_000, "remaining_s": 4, "under_way": True}
-    return {**counts, **rates, **changes}
-
-
-TOTALS = {"streams": 2, "under_way": 1, "records": 40_400, "missing": 28_400, "bytes_in": 1_234_567, "rate": 7_000}
+TRANSFER = StreamTransfer(
+    member="ab" * 20,
+    name="Mill",
+    stream=0,
+    records=40_000,
+    synced_records=12_000,
+    missing_records=28_000,
+    bytes_in=1_234_567,
+    peers=2,
+    records_per_second=7_000,
+    remaining_s=4,
+    is_active=True,
+)
+TOTALS = TransferTotals(
+    streams=2,
+    active_streams=1,
+    records=40_400,
+    missing_records=28_400,
+    bytes_in=1_234_567,
+    records_per_second=7_000,
+    remaining_s=5,
+)
+STALLED_SYNC = SyncReport(
+    peers_contacted=2,
+    peers_synced=2,
+    peers_failed=0,
+    records_in=0,
+    bytes_in=0,
+    transfers=TransferReport([], replace(TOTALS, missing_records=0)),
+    unavailable_catalogs=[],
+    is_catch_up_finished=True,
+    is_in_sync=False,
+)
 
 
 def test_status_shows_progress_per_catalog_and_in_total(capsys: pytest.CaptureFixture[str]) -> None:
-    waiting = make_progress_row(
-        name="Dairy", records=400, done=0, missing=400, under_way=False, rate=0, remaining_s=None
-    )
-    output.print_sync_status({"fetching": [make_progress_row(), waiting], "totals": {**TOTALS, "remaining_s": 5}})
+    queued = replace(TRANSFER, name="Dairy", records=400, synced_records=0, missing_records=400, is_active=False)
+    sync.print_transfers(TransferReport([TRANSFER, queued], TOTALS))
     assert capsys.readouterr().out.splitlines() == [
         "Fetching Mill (abababababab): 12,000 of 40,000 records, 1.2 MB from 2 peers, 7,000 records/s, 4 s left.",
         "Waiting to fetch Dairy (abababababab): 400 records missing.",
@@ -36,16 +62,14 @@ def test_status_shows_progress_per_catalog_and_in_total(capsys: pytest.CaptureFi
 
 
 def test_long_catalog_list_is_truncated(capsys: pytest.CaptureFixture[str]) -> None:
-    output.print_sync_status({"fetching": [make_progress_row()] * 25, "totals": {**TOTALS, "remaining_s": None}})
+    sync.print_transfers(TransferReport([TRANSFER] * 25, replace(TOTALS, remaining_s=None)))
     lines = capsys.readouterr().out.splitlines()
-    assert len(lines) == output.MAX_SYNC_LINES + 2
+    assert len(lines) == sync.MAX_TRANSFER_LINES + 2
     assert lines[-2] == "And 15 more catalogs."
 
 
 def test_author_fault_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
-    output.print_faults(
-        {"faults": [{"member": "ab" * 20, "name": "Mill\x1b", "why": "the head says 3, the state has 2"}]}
-    )
+    status._print_fault(AuthorFault("ab" * 20, "Mill\x1b", "the head says 3, the state has 2"))
     assert capsys.readouterr().out == (
         "Mill\ufffd (abababababab) has signed inconsistent data: the head says 3, the state has 2. Their "
         "records are still shown. Only that member can fix this, by publishing again.\n"
@@ -76,27 +100,22 @@ def test_terminal_progress_draws_a_bar(capsys: pytest.CaptureFixture[str], monke
     assert capsys.readouterr().out == ""
 
 
-def make_sync_status(**changes: Any) -> dict[str, Any]:
-    counts = {"asked": 2, "answered": 2, "failed": 0, "records_in": 0, "bytes_in": 0, "lacking": []}
-    return {**counts, "fetching": [], "totals": {"missing": 0}, "heard_out": True, "in_step": False, **changes}
-
-
 @pytest.mark.parametrize(
     ("changes", "part"),
     [
-        ({"asked": 0}, "No peers are connected"),
-        ({"answered": 0, "failed": 2}, "No connected peer responded"),
-        ({"lacking": ["Mill", "Dairy"]}, "catalogs of these members: Mill, Dairy. Try"),
-        ({"lacking": [f"m{number}" for number in range(9)]}, "m4, ...."),
+        ({"peers_contacted": 0}, "No peers are connected"),
+        ({"peers_synced": 0, "peers_failed": 2}, "No connected peer responded"),
+        ({"unavailable_catalogs": ["Mill", "Dairy"]}, "catalogs of these members: Mill, Dairy. Try"),
+        ({"unavailable_catalogs": [f"m{number}" for number in range(9)]}, "m4, ...."),
         (
-            {"fetching": [make_progress_row()], "totals": {"missing": 28_000}},
+            {"transfers": TransferReport([TRANSFER], replace(TOTALS, missing_records=28_000))},
             "28,000 records of 1 catalog are missing",
         ),
-        ({"heard_out": False, "answered": 1}, "1 of 2 nodes have not responded"),
+        ({"is_catch_up_finished": False, "peers_synced": 1}, "1 of 2 nodes have not responded"),
     ],
 )
 def test_incomplete_sync_reports_the_reason(changes: dict[str, Any], part: str) -> None:
-    assert part in sync._describe_failure(make_sync_status(**changes), 30)
+    assert part in sync._describe_failure(replace(STALLED_SYNC, **changes), 30)
 
 
 def test_sync_requires_a_running_node(tmp_path: Path) -> None:
@@ -108,18 +127,23 @@ def test_sync_catches_up_and_reports_it(tmp_path: Path) -> None:
     mill, dairy = NodeCli(tmp_path / "mill").init_node(), NodeCli(tmp_path / "dairy").init_node(coop=False)
     with mill.run_node():
         assert "no other members to sync with" in mill.invoke("sync").stdout
-        assert mill.run_json("sync")["in_step"] is True
+        assert mill.run_json("sync")["is_in_sync"] is True
         invitation = mill.run_json("coop", "invite")["invitation"]
         assert dairy.invoke("coop", "join", invitation).exit_code == 0
         with dairy.run_node():
-            wait_until(lambda: dairy.run_json("status")["is_member"] and dairy.run_json("status")["peers"] == 1)
+            wait_until(
+                lambda: (
+                    dairy.run_json("status")["is_member"]
+                    and dairy.run_json("status")["runtime"]["metrics"]["process"]["connected_peers"] == 1
+                )
+            )
             assert mill.invoke("stock", "import", mill.write_file(VALID_CSV)).exit_code == 0
             report = dairy.run_json("sync", "--wait", "30")
-            assert (report["in_step"], report["answered"], report["why"]) == (True, 1, None)
+            assert (report["is_in_sync"], report["peers_synced"], report["error"]) == (True, 1, None)
             assert "In sync with 1 node" in dairy.invoke("sync").stdout
             assert mill.run_json("stop") == {"stopped": True}
-            wait_until(lambda: dairy.run_json("status")["peers"] == 0)
+            wait_until(lambda: dairy.run_json("status")["runtime"]["metrics"]["process"]["connected_peers"] == 0)
             result = dairy.invoke("sync", "--wait", "0.1", "--json")
             assert result.exit_code == 1
-            assert "No peers are connected" in json.loads(result.stdout)["why"]
+            assert "No peers are connected" in json.loads(result.stdout)["error"]
             assert "No peers are connected" in dairy.run_failing("sync", "--wait", "0.1")

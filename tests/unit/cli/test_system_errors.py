@@ -119,7 +119,7 @@ def test_stale_control_file_means_node_is_not_running(member: NodeCli) -> None:
     control_json = f'{{"socket": "{path}", "url": "http://127.0.0.1:1", "pid": 1}}'
     for content in (control_json, control_json.replace("control.sock", "none.sock"), "{", "[]", '{"socket": 3}'):
         (member.home / "control.json").write_text(content)
-        assert member.run_json("status")["runs"] is False
+        assert member.run_json("status")["runtime"] is None
         assert "No node is running" in member.run_failing("stop")
 
 

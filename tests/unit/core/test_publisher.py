@@ -12,9 +12,10 @@ from coopnode.common.errors import NodeError
 from coopnode.core import high_water_mark
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
-from coopnode.core.publisher import PublisherPhase
+from coopnode.core.publisher import HaltReason, PublisherPhase
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members.rpc_schemas import ForcePublish, RotateKey, TakeOverPublishing
+from coopnode.governance.members.rpc_schemas import RotateKey
+from coopnode.node.rpc_schemas import ForcePublish, TakeOverPublishing
 from coopnode.protocol.catalog import head
 from coopnode.protocol.catalog.head import ZERO_HASH, StreamVersion
 from coopnode.protocol.limits import EPOCHS_PER_KEY, MAX_CLOCK_SKEW_MS, MAX_DELTA_OPS
@@ -374,7 +375,7 @@ def test_duplicate_nodes_halt_until_one_takes_over(trio: InMemoryCoop) -> None:
     trio.clock.tick()
     trio.publish_listings("anna", {"flour": "of anna"})
     assert trio["copy"].phase is PublisherPhase.HALTED
-    assert "another node published for this member" in trio["copy"].context.publisher.halt_reason
+    assert trio["copy"].context.publisher.halt_reason is HaltReason.DUPLICATE_NODE
     trio.publish_listings("copy", {"rye": "of the copy"})
     assert trio["bert"].get_titles(trio["anna"]) == {"flour": "of anna"}
     with pytest.raises(NodeError, match="takeover"):

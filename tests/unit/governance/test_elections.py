@@ -8,13 +8,14 @@ from typing import Any
 import pytest
 
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import founding
 from coopnode.governance.members import operations as member_operations
 from coopnode.node.notifications.scheduler import get_due_reminders, mark_reminder_sent
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.governance import statements
 from coopnode.protocol.governance.charter import DAY_MS
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, sign_statement
+from tests.support.rpc import rpc
 from tests.support.voting import advance_time, cast_ballots, get_coop_state, get_poll, open_poll, run_poll, sync_all
 
 NINE = ("anna", "bert", "cora", "dora", "emil", "fred", "gina", "hugo", "ines")
@@ -70,10 +71,10 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
     view = net.run_operation("anna", member_operations.show_tellers)
     assert [teller["name"] for teller in view["tellers"] if teller["elected"]] == [latest]
     assert (view["elected_until_ms"], view["warning"]) == (get_coop_state(net).elected_until_ms, None)
-    assert net.run_operation("anna", founding.show_status)["notes"] == []
+    assert net.run_operation("anna", rpc(GetStatus))["warnings"] == []
 
     net.clock.tick(15 * 24 * 60)
-    (note,) = net.run_operation("anna", founding.show_status)["notes"]
+    (note,) = net.run_operation("anna", rpc(GetStatus))["warnings"]
     assert "The elected tellers' term ends on" in note
     core = net["anna"].context
     (reminder,) = core.database.read(get_due_reminders, core, "http://anna.test")
@@ -85,7 +86,7 @@ def test_members_are_warned_before_teller_term_ends(net: InMemoryCoop, monkeypat
 
     net.clock.tick(30 * 24 * 60)
     advance_time(net, 9)
-    assert (get_coop_state(net).elected, net.run_operation("anna", founding.show_status)["notes"]) == ((), [])
+    assert (get_coop_state(net).elected, net.run_operation("anna", rpc(GetStatus))["warnings"]) == ((), [])
     assert "the longest-standing members take over" in json.dumps(
         net.run_operation("anna", member_operations.read_minutes)
     )

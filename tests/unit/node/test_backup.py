@@ -14,8 +14,10 @@ from coopnode.common.errors import InvalidInputError, NodeError
 from coopnode.core import high_water_mark, keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance.members.rpc_schemas import RotateKey
-from coopnode.node import backup, backup_operations
+from coopnode.node import backup
 from coopnode.node.hosting import archive
+from coopnode.node.operations import snapshot_database
+from coopnode.node.rpc_schemas import SnapshotDatabase
 from coopnode.storage import StorageError, snapshot
 from coopnode.storage.image_store import ImageStore, get_image_path
 from tests.support.members import InMemoryCoop, make_environment, seeded_random_bytes
@@ -43,7 +45,7 @@ def create_backup(
     data_dir = net.get_data_dir(name)
     with backup.backup_lock(data_dir):
         core = net[name].context
-        manifest, _ = core.database.read(backup_operations.snapshot_database, core)
+        manifest = core.database.read(snapshot_database, core, SnapshotDatabase())
         return backup.write_backup(
             data_dir, manifest, destination or net.path, make_environment(net.clock, "backup"), passphrase
         )

@@ -17,7 +17,7 @@ import pytest
 from aiohttp import web
 
 from coopnode.catalog.proofs import RecordProver
-from coopnode.governance.members import founding
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p import query_forwarding
 from coopnode.p2p.query_forwarding import ForwardedResult, QueryForwarder, VerifiedListing
 from coopnode.protocol.catalog import head as catalog_head
@@ -29,6 +29,7 @@ from coopnode.protocol.crypto import signing
 from coopnode.protocol.limits import MAX_PROVED_BYTES
 from coopnode.storage import Transaction
 from tests.support.network import LiveCluster, LiveNode, run_canary, run_cluster, wait_until
+from tests.support.rpc import rpc
 from tests.unit.web.harness import listing_record, stock_record
 
 NAILS = "nails/50 mm"
@@ -479,5 +480,6 @@ async def test_full_node_forwards_nothing(tmp_path: Path) -> None:
         assert status == 404
         assert cleo.node.forwarder.counts == {}
         assert bert.node.context.is_member
-        result, _ = cleo.context.database.read(founding.show_status, cleo.context)
-        assert (result["replica"]["kind"], result["replica"]["whole"], result["replica"]["others"]) == ("full", 2, 2)
+        result, _ = cleo.context.database.read(rpc(GetStatus), cleo.context)
+        replication = result["replication"]
+        assert (replication["mode"], replication["complete_catalogs"], replication["other_members"]) == ("full", 2, 2)

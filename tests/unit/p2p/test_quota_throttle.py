@@ -12,13 +12,12 @@ from typing import Any, cast
 import pytest
 import pytest_asyncio
 
-from coopnode.catalog.queries import CatalogReader
 from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.ingest.pipeline import IngestResult, IngestStatus
 from coopnode.core.post_commit import PostCommit
-from coopnode.governance.members import founding
+from coopnode.node.rpc_schemas import GetStatus, PeerRestrictions
 from coopnode.p2p import quota_throttle
 from coopnode.p2p.connection import PeerConnection
 from coopnode.p2p.quota_throttle import IDLE_EXPIRY_MS, MAX_DELAYED_STATEMENTS, MIN_COOLDOWN_MS, QuotaThrottle
@@ -29,7 +28,6 @@ from coopnode.protocol.governance import statements
 from coopnode.protocol.p2p.catchup import ReceivedItems
 from coopnode.protocol.p2p.items import GossipItem, ItemKind
 from coopnode.protocol.p2p.messages import PingMessage, PongMessage, PushMessage, TrieRequest, WireMessage
-from coopnode.storage import Transaction
 from coopnode.web.monitoring import peer_status
 from tests.support.members import (
     BEGIN_US,
@@ -50,6 +48,7 @@ from tests.support.network import (
     run_cluster,
     wait_until,
 )
+from tests.support.rpc import rpc
 
 HEAD, STATEMENT = ItemKind.HEAD, ItemKind.STATEMENT
 START_US = BEGIN_US + 60 * MINUTE_US
@@ -474,18 +473,18 @@ def test_own_over_quota_edits_are_batched_into_one_head(net: InMemoryCoop, low_q
         net.publish_listings("anna", {f"sku-{number}": "new"})
     assert len({item.data for item in net.sent}) == 10
     assert len(bert.get_titles(anna)) == 10
-    status, _ = anna.context.database.read(founding.show_status, anna.context)
-    assert status["waiting"] == 30
+    status, _ = anna.context.database.read(rpc(GetStatus), anna.context)
+    assert status["publication"]["pending_records"] == 30
     assert (
-        status["why"]
+        status["publication"]["reason"]
         == "your co-op's quota allows 60 publications per minute; the remaining changes will be published in 1 s"
     )
     net.clock.tick(1 / 60)
     net.run_checks("anna")
     assert len({item.data for item in net.sent}) == 11
     assert len(bert.get_titles(anna)) == 40, "one head covers them all"
-    status, _ = anna.context.database.read(founding.show_status, anna.context)
-    assert (status["waiting"], status["why"]) == (0, "")
+    status, _ = anna.context.database.read(rpc(GetStatus), anna.context)
+    assert (status["publication"]["pending_records"], status["publication"]["reason"]) == (0, "")
 
 
 def test_status_explains_edits_waiting_for_operation_quota(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -494,10 +493,10 @@ def test_status_explains_edits_waiting_for_operation_quota(net: InMemoryCoop, mo
     net.clock.now_us = START_US
     for batch in range(2):
         net.publish_listings("anna", {f"sku-{batch}-{number}": "new" for number in range(600)})
-    status, _ = net["anna"].context.database.read(founding.show_status, net["anna"].context)
-    assert status["waiting"] == 600
+    status, _ = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
+    assert status["publication"]["pending_records"] == 600
     assert (
-        status["why"]
+        status["publication"]["reason"]
         == "your co-op's quota allows 1,000 changed records per minute; the remaining changes will be published in 12 s"
     )
 
@@ -505,11 +504,11 @@ def test_status_explains_edits_waiting_for_operation_quota(net: InMemoryCoop, mo
 def test_status_warns_about_own_oversized_catalog(net: InMemoryCoop, monkeypatch: pytest.MonkeyPatch) -> None:
     set_initial_policy(monkeypatch, {"quota_active_records": 1_000})
     net.create_coop("anna")
-    status, _ = net["anna"].context.database.read(founding.show_status, net["anna"].context)
-    assert status["notes"] == []
+    status, _ = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
+    assert status["warnings"] == []
     net.publish_listings("anna", {f"sku-{number}": "new" for number in range(1_001)})
-    status, _ = net["anna"].context.database.read(founding.show_status, net["anna"].context)
-    [note] = status["notes"]
+    status, _ = net["anna"].context.database.read(rpc(GetStatus), net["anna"].context)
+    [note] = status["warnings"]
     assert note.startswith("Your catalog has 1,002 records")
     assert note.endswith("bytes, so other members will not replicate it.")
 
@@ -603,27 +602,18 @@ async def test_oversized_catalog_is_not_requested_and_is_reported(
         await anna.node.gossiper._sync_lagging_streams(connection)
         assert not peer.get_received(TrieRequest)
         assert anna.get_roots()[author] == before, "the last good state stays"
-    status = await get_peer_status(anna)
-    [entry] = status["throttled"]
-    assert entry["member"] == author.hex()
-    assert entry["text"].startswith("The catalog of bert has 1,001 records and ")
-    assert entry["text"].endswith("It is no longer synced, and the last synced version is shown.")
+    status = await peer_status.get_restrictions(anna.node)
+    [entry] = status.throttled
+    assert entry.member == author.hex()
+    assert entry.text.startswith("The catalog of bert has 1,001 records and ")
+    assert entry.text.endswith("It is no longer synced, and the last synced version is shown.")
     core.database.close()
     lock.release()
 
 
-async def get_peer_status(live_node: LiveNode) -> dict[str, Any]:
-    snapshot = peer_status.take_snapshot(live_node.node)
-
-    def build_status(tables: Transaction) -> dict[str, Any]:
-        return peer_status.format_peer_status(snapshot, live_node.node, CatalogReader(tables, live_node.context))
-
-    return await live_node.node.read(build_status)
-
-
 async def test_status_lists_throttled_and_banned_peers(cluster: LiveCluster, low_quotas: None) -> None:
     anna, bert, cora = await cluster.create_coop("anna", "bert", "cora")
-    assert await get_peer_status(anna) == {"throttled": [], "dropped": []}
+    assert await peer_status.get_restrictions(anna.node) == PeerRestrictions([], [])
     initial_mark = peer_status.take_snapshot(anna.node).etag_suffix
     bert_id = bert.context.member_id
     lane = anna.node.throttle._get_author_state(bert_id, anna.context.env.monotonic_ms())
@@ -632,12 +622,12 @@ async def test_status_lists_throttled_and_banned_peers(cluster: LiveCluster, low
         candidate for candidate in anna.get_open_connections() if candidate.peer == cora.context.member_id
     )
     anna.node.peer_bans.ban_peer(connection, "it sent a head with a forged signature")
-    status = await get_peer_status(anna)
-    [slowed], [dropped] = status["throttled"], status["dropped"]
-    assert (slowed["name"], slowed["what"]) == ("bert", "heads")
-    assert "exceeded the co-op's publishing limit (60 publications per minute" in slowed["text"]
-    assert dropped["text"] == "The node of cora is blocked for another 60 min: it sent a head with a forged signature."
-    assert dropped["until_ms"] > anna.context.env.now_ms()
+    status = await peer_status.get_restrictions(anna.node)
+    [throttled], [banned] = status.throttled, status.banned
+    assert (throttled.name, throttled.kind) == ("bert", "heads")
+    assert "exceeded the co-op's publishing limit (60 publications per minute" in throttled.text
+    assert banned.text == "The node of cora is blocked for another 60 min: it sent a head with a forged signature."
+    assert banned.until_ms > anna.context.env.now_ms()
     assert peer_status.take_snapshot(anna.node).etag_suffix != initial_mark
 
 

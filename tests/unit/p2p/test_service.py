@@ -18,7 +18,7 @@ from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members.rpc_schemas import TakeOverPublishing
+from coopnode.node.rpc_schemas import TakeOverPublishing
 from coopnode.p2p.connection import dial_peer
 from coopnode.p2p.request_handlers import handle_request
 from coopnode.protocol.catalog.head import StreamVersion

@@ -7,10 +7,12 @@ from pathlib import Path
 from typing import Any
 
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.orders import operations as order_operations
 from coopnode.sales.shipping import operations as shipping_operations
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 OIL = {
@@ -75,7 +77,7 @@ def create_environment(folder: Path, *extra_members: str) -> GroupBuyEnvironment
     for name in ("bert", "cora", "dora"):
         net.run_operation(
             name,
-            inventory_operations.set_profile,
+            rpc(SetProfile),
             profile={"name": name, "address": f"{name} street 1", "phone": "041"},
         )
     return GroupBuyEnvironment(net, post)

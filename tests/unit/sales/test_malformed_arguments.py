@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import NodeError
-from coopnode.inventory import operations as inventory_operations
 from coopnode.node.registry import OPERATIONS
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.protocol.orders import events
 from coopnode.protocol.orders.events import OrderEventKind
 from coopnode.sales.discounts import operations as discount_operations
@@ -17,6 +17,7 @@ from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import pick_lists
 from coopnode.sales.shipping import pickup_operations
+from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.order_environment import OrderEnvironment
 
@@ -112,7 +113,7 @@ def order_env(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OrderEnviron
     environment = order_environment.create_environment(tmp_path_factory.mktemp("market"), auto_accept=False)
     for name in ("anna", "bert"):
         environment.net.run_operation(
-            name, inventory_operations.set_profile, profile={"name": name, "address": "Quay 1", **LOCATION_FIELDS} | {}
+            name, rpc(SetProfile), profile={"name": name, "address": "Quay 1", **LOCATION_FIELDS} | {}
         )
     yield environment
     environment.net.close()

@@ -10,7 +10,7 @@ from typing import Any
 from coopnode import goal_rooms
 from coopnode.goal_rooms import testimonials
 from coopnode.governance import operations as governance_operations
-from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer import PriceLimit
@@ -18,6 +18,7 @@ from coopnode.sales.storefronts import operations as storefront_operations
 from coopnode.sales.storefronts import sections
 from coopnode.web.api.endpoints import ApiEndpoint
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.support.voting import cast_ballots, open_poll, run_poll
 from tests.unit.goal_rooms.testimonial_builders import make_testimonial_record, sign_testimonial
 from tests.unit.web.harness import MemberNode, RunningNode, listing_record, running_node, stock_record
@@ -97,7 +98,7 @@ async def populated_coop(net: InMemoryCoop) -> AsyncIterator[PopulatedCoop]:
     cast_ballots(net, poll, anna="yes", bert="no")
     async with running_node(MemberNode(net["anna"].context, net["anna"].lock)) as node:
         profile = {"name": "Anna Ltd", "country": "DE", "place": {"lat_e7": 1, "lon_e7": -2}, "languages": ["de"]}
-        await node.perform(inventory_operations.set_profile, profile=profile)
+        await node.perform(rpc(SetProfile), profile=profile)
         await node.publish(
             listing_record("H-1", "Hammer", price_minor=1250, currency="EUR", **ALL_LISTING_FIELDS),
             stock_record("H-1", updated_at_ms=1, quantity_milli=2500),

@@ -11,8 +11,9 @@ from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core import keystore
 from coopnode.core.publisher import PublisherPhase
 from coopnode.governance import operations as governance_operations
-from coopnode.governance.members import founding, keys
+from coopnode.governance.members import keys
 from coopnode.governance.members.rpc_schemas import CreateCoop, GetKey, RecoverKeys, RotateKey
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.protocol.p2p.items import ItemKind
 from tests.support.members import InMemoryCoop, create_data_dir, seeded_random_bytes
 from tests.support.rpc import rpc
@@ -67,7 +68,7 @@ def approve_poll(net: InMemoryCoop, poll: str, *voters: str) -> str:
 
 
 def get_alert_text(net: InMemoryCoop, name: str) -> str:
-    return " ".join(alert["text"] for alert in net.run_operation(name, founding.show_status)["alarms"])
+    return " ".join(alert["text"] for alert in net.run_operation(name, rpc(GetStatus))["alerts"])
 
 
 def test_member_without_keys_is_recovered_by_vote(five_members: InMemoryCoop) -> None:

@@ -11,7 +11,6 @@ import pytest
 from aiohttp import web
 
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
-from coopnode.governance.members import founding
 from coopnode.inventory import operations as inventory_operations
 from coopnode.inventory.exporters import operations as export_operations
 from coopnode.inventory.exporters.registry import FORMATS
@@ -20,7 +19,9 @@ from coopnode.inventory.feeds import operations as feed_operations
 from coopnode.inventory.feeds.models import MINUTE_S, build_feed_config
 from coopnode.inventory.feeds.run_log import FeedRunStatus
 from coopnode.inventory.importers import pipeline as import_pipeline
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.storage import Transaction
+from tests.support.rpc import rpc
 from tests.unit.inventory.feeds.harness import HEADER, FeedHarness, make_rows, serve_http
 
 
@@ -104,7 +105,7 @@ async def test_broken_export_requires_confirmation(member: FeedHarness, case: st
     assert run.outcome is FeedRunStatus.NEEDS_CONFIRMATION
     assert run.error_message.endswith(".")
     assert member.stock() == before
-    (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
+    (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
     assert note.startswith(f"Feed till is paused and needs confirmation: {run.error_message}")
     assert "coopnode feed accept till" in note
 
@@ -131,7 +132,7 @@ async def test_confirmation_covers_only_the_reported_changes(member: FeedHarness
     assert len(member.stock()) == 10
     assert (await member.run_feed(accept=True)).outcome is FeedRunStatus.PUBLISHED
     assert len(member.stock()) == 1
-    assert member.context.database.read(founding.show_status, member.context)[0]["notes"] == []
+    assert member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"] == []
 
 
 async def test_nothing_is_removed_after_invalid_rows(member: FeedHarness) -> None:
@@ -215,11 +216,11 @@ async def test_failures_back_off_exponentially(member: FeedHarness) -> None:
         waits.append((shown["next_ms"] - member.clock.now_us // 1_000) // 1_000)
     assert waits == [MINUTE_S, 2 * MINUTE_S, 4 * MINUTE_S, 8 * MINUTE_S]
     assert len(member.run_log()) == 1  # Identical failures share one log entry.
-    (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
+    (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
     assert note == f"Feed till is failing: File {path} does not exist. Check the path."
     path.write_text("sku,title\nA,Bread\n", "utf-8")
     assert (await member.run_feed()).outcome is FeedRunStatus.PUBLISHED
-    assert member.context.database.read(founding.show_status, member.context)[0]["notes"] == []
+    assert member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"] == []
 
 
 async def test_paused_feed_is_not_scheduled(member: FeedHarness) -> None:
@@ -336,7 +337,7 @@ async def test_confirmation_stays_pending_while_source_is_unchanged(member: Feed
         count = 1
         for _ in range(3):
             await member.tick(1_000)
-            (note,) = member.context.database.read(founding.show_status, member.context)[0]["notes"]
+            (note,) = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
             assert "9 of 10 products have disappeared at once." in note
     assert [run["outcome"] for run in member.run_log()] == ["asks", "done"]
 

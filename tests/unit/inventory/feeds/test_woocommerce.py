@@ -10,13 +10,14 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from coopnode.governance.members import founding
 from coopnode.inventory.feeds import requests
 from coopnode.inventory.feeds.models import FeedConfig, FeedKind
 from coopnode.inventory.feeds.requests import FeedRequest, FeedResponse, FeedSourceError
 from coopnode.inventory.feeds.run_log import FeedRunStatus
 from coopnode.inventory.feeds.woocommerce import WooCommerceConnector
 from coopnode.inventory.importers.reader import ImportedListing, read_listings
+from coopnode.node.rpc_schemas import GetStatus
+from tests.support.rpc import rpc
 from tests.unit.inventory.feeds.fake_woocommerce import KEYS, FakeWooCommerce, make_product
 from tests.unit.inventory.feeds.harness import FeedHarness, serve_http
 
@@ -205,7 +206,7 @@ async def test_sale_is_written_back_after_outage(member: FeedHarness, shop: Fake
         is_open = False
         for _ in range(9):
             await member.tick(5 * 60)
-        *_, note = member.context.database.read(founding.show_status, member.context)[0]["notes"]
+        *_, note = member.context.database.read(rpc(GetStatus), member.context)[0]["warnings"]
         assert note.startswith("shop has not been notified of 2 sales made here: The source returned HTTP status")
         is_open = True
         await member.tick(60 * 60)

@@ -163,4 +163,4 @@ def test_damaged_search_index_is_reported_and_removed(net: InMemoryCoop, data_di
 def test_database_check_times_out(net: InMemoryCoop, data_dir: DataDirectory) -> None:
     env = make_environment(net.clock, "doctor")
     (finding,) = [item for item in run_checks(data_dir, env, None, -1).results if item.status is CheckStatus.NOTE]
-    assert "coopnode doctor --long" in finding.advice
+    assert "coopnode doctor --full" in finding.advice

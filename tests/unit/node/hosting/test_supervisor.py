@@ -27,7 +27,7 @@ def supervisor(tmp_path: Path) -> TenantSupervisor:
     return TenantSupervisor(DataDirectory(tmp_path), Environment())
 
 
-def add_tenant(supervisor: TenantSupervisor, status: TenantStatus = TenantStatus.OPEN) -> HostedTenant:
+def add_tenant(supervisor: TenantSupervisor, status: TenantStatus = TenantStatus.ACTIVE) -> HostedTenant:
     data_dir = supervisor.tenants.get_data_dir("mill")
     create_data_dir(data_dir.path, "Mill")
     tenant = HostedTenant("mill", data_dir, "ab" * 20, status)
@@ -35,13 +35,13 @@ def add_tenant(supervisor: TenantSupervisor, status: TenantStatus = TenantStatus
     return tenant
 
 
-@pytest.mark.parametrize("standing", [TenantStatus.STOPPED, TenantStatus.MOVED])
-async def test_stopped_or_moved_tenant_is_not_started(supervisor: TenantSupervisor, standing: TenantStatus) -> None:
-    add_tenant(supervisor, standing)
+@pytest.mark.parametrize("status", [TenantStatus.STOPPED, TenantStatus.MOVED])
+async def test_stopped_or_moved_tenant_is_not_started(supervisor: TenantSupervisor, status: TenantStatus) -> None:
+    add_tenant(supervisor, status)
     supervisor.start("http://127.0.0.1:8420")
     with pytest.raises(NodeError, match="cannot run here"):
         await supervisor.start_tenant("mill", None)
-    with pytest.raises(NodeError, match="moved" if standing is TenantStatus.MOVED else "closed"):
+    with pytest.raises(NodeError, match="moved" if status is TenantStatus.MOVED else "closed"):
         supervisor.locate_tenant("mill")
     with pytest.raises(NotFoundError):
         supervisor.locate_tenant("smith")

@@ -37,10 +37,10 @@ def test_name_must_be_url_safe(registry: TenantRegistry, name: str) -> None:
         registry.get(name)
 
 
-@pytest.mark.parametrize("standing", TenantStatus)
-def test_name_is_reserved_until_tenant_is_removed(registry: TenantRegistry, standing: TenantStatus) -> None:
+@pytest.mark.parametrize("status", TenantStatus)
+def test_name_is_reserved_until_tenant_is_removed(registry: TenantRegistry, status: TenantStatus) -> None:
     registry.save(make_tenant(registry))
-    registry.set_status("mill", standing)
+    registry.set_status("mill", status)
     with pytest.raises(InvalidInputError, match="already"):
         registry.check_name_available("mill")
     registry.delete("mill")
@@ -50,7 +50,7 @@ def test_name_is_reserved_until_tenant_is_removed(registry: TenantRegistry, stan
 def test_corrupt_record_error_names_file(registry: TenantRegistry, tmp_path: Path) -> None:
     registry.save(make_tenant(registry))
     record = tmp_path / "hosted" / "mill.json"
-    for content in ("{", "[]", '{"member": "ab", "standing": "asleep"}'):
+    for content in ("{", "[]", '{"member": "ab", "status": "asleep"}'):
         record.write_text(content)
         with pytest.raises(NodeError, match=r"mill\.json"):
             registry.get("mill")

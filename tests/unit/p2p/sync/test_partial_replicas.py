@@ -10,9 +10,9 @@ import pytest
 
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
-from coopnode.governance.members import founding
 from coopnode.governance.members.rpc_schemas import CreateInvitation
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import GetStatus, SetProfile
 from coopnode.p2p.sync import retention
 from coopnode.p2p.sync.retention import find_lagging_heads
 from coopnode.protocol.catalog import chunks
@@ -123,19 +123,19 @@ async def test_scoped_node_stores_its_scope_and_light_node_only_heads(tmp_path: 
             {STOCK},
             anna.get_roots()[anna.context.member_id],
         )
-        status, _ = bert_node.context.database.read(founding.show_status, bert_node.context)
-        assert status["replica"] | {"bytes": 0} == {
-            "kind": "scoped",
+        status, _ = bert_node.context.database.read(rpc(GetStatus), bert_node.context)
+        assert status["replication"] | {"database_bytes": 0} == {
+            "mode": "scoped",
             "members": ["anna"],
             "regions": [],
             "collections": ["listing"],
             "max_records": 0,
-            "problems": [],
-            "whole": 0,
-            "others": 2,
+            "errors": [],
+            "complete_catalogs": 0,
+            "other_members": 2,
             "records": 42,
             "signed_records": 162,
-            "bytes": 0,
+            "database_bytes": 0,
         }
 
 
@@ -226,7 +226,7 @@ async def test_region_scope_uses_member_profile(tmp_path: Path, region: str, in_
         anna, bert = (await create_stocked_coop(cluster, bert={"replica": "scoped", "replica_regions": (region,)}))[:2]
         assert count_stored(bert, anna) == {PROFILE: 1}
         profile = {"name": "Anna", "country": "DE", "place": {"lat_e7": 525_200_000, "lon_e7": 134_050_000}}
-        await anna.run_operation(inventory_operations.set_profile, profile=profile)
+        await anna.run_operation(rpc(SetProfile), profile=profile)
         await wait_for_sync(cluster)
         assert (LISTING in count_stored(bert, anna)) is in_scope
 

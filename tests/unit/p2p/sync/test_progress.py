@@ -6,6 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from coopnode.common.environment import Environment
@@ -59,12 +60,12 @@ async def call_control(live_node: LiveNode, name: str) -> Any:
     control: ControlServer = live_node.__dict__.setdefault(
         "control", ControlServer(live_node.node, ShutdownController())
     )
-    return await control._dispatch(name, {})
+    return msgspec.to_builtins(await control._dispatch(name, {}))
 
 
 async def wait_for_sync(live_node: LiveNode) -> Any:
     report = await call_control(live_node, "sync.show")
-    while not report["in_step"]:
+    while not report["is_in_sync"]:
         report = await call_control(live_node, "sync.show")
         await asyncio.sleep(0)
     return report
@@ -77,10 +78,11 @@ async def test_manual_sync_recovers_missed_items(tmp_path: Path) -> None:
         bert.node.gossiper._on_message = _drop_broadcasts(bert)  # type: ignore[method-assign]
         for number in range(3):
             await anna.add_listing(f"sku {number}", "new")
-        started = await call_control(bert, "sync.begin")
-        assert started == {"asked": 1, "others": 1}
+        started = await call_control(bert, "sync.start")
+        assert started == {"peers_contacted": 1, "other_members": 1}
         report = await asyncio.wait_for(wait_for_sync(bert), 10)
-        assert (report["asked"], report["answered"], report["failed"], report["lacking"]) == (1, 1, 0, [])
+        assert (report["peers_contacted"], report["peers_synced"], report["peers_failed"]) == (1, 1, 0)
+        assert report["unavailable_catalogs"] == []
         assert bert.get_roots() == anna.get_roots()
         assert report["records_in"] >= 3
         assert report["bytes_in"] > 0
@@ -101,20 +103,20 @@ async def test_node_without_peers_is_not_in_sync(tmp_path: Path) -> None:
     async with run_cluster(tmp_path) as cluster:
         anna, bert = await cluster.create_coop("anna", "bert")
         await wait_until(lambda: anna.get_frontier() == bert.get_frontier(), "for equal frontiers")
-        started = await call_control(anna, "sync.begin")
-        assert started["asked"] == 1
+        started = await call_control(anna, "sync.start")
+        assert started["peers_contacted"] == 1
         await cluster.stop("bert")
         await wait_until(lambda: not anna.node.gossiper.get_connections(), "for the disconnect")
         report = await call_control(anna, "sync.show")
-        assert report["heard_out"]
-        assert await call_control(anna, "sync.begin") == {"asked": 0, "others": 1}
+        assert report["is_catch_up_finished"]
+        assert await call_control(anna, "sync.start") == {"peers_contacted": 0, "other_members": 1}
         report = await call_control(anna, "sync.show")
-        assert not report["in_step"]
+        assert not report["is_in_sync"]
         await cluster.stop("anna")
         alone = await cluster.start("anna")
         status = await call_control(alone, "status")
-        assert (status["fetching"], status["faults"]) == ([], [])
-        assert status["totals"]["streams"] == 0
+        assert (status["runtime"]["transfers"]["streams"], status["faults"]) == ([], [])
+        assert status["runtime"]["transfers"]["totals"]["streams"] == 0
 
 
 def test_partial_sync_counts_only_records_in_scope() -> None:

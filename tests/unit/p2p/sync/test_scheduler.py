@@ -19,7 +19,7 @@ from coopnode.common.data_dir import DataDirectory
 from coopnode.common.environment import Environment
 from coopnode.core.context import NodeContext, open_context
 from coopnode.core.publisher import PublisherPhase
-from coopnode.governance.members import founding
+from coopnode.node.rpc_schemas import GetStatus
 from coopnode.p2p.sync import deltas, trie_sync
 from coopnode.protocol.catalog import chunks
 from coopnode.protocol.catalog.head import SignedHead
@@ -51,6 +51,7 @@ from tests.support.network import (
     run_cluster,
     wait_until,
 )
+from tests.support.rpc import rpc
 from tests.unit.protocol.builders import MemoryCatalog
 
 T = TypeVar("T")
@@ -463,10 +464,10 @@ async def test_head_with_wrong_record_count_is_reported_as_author_fault(scenario
     peer = await scenario.add_peer("bert", scenario.serve)
     await scenario.announce_head(peer)
     await wait_until(lambda: scenario.is_synced, "for the catalog, which is stored anyway")
-    status = (await scenario.anna.node.read(founding.show_status, scenario.anna.context))[0]
+    status = (await scenario.anna.node.read(rpc(GetStatus), scenario.anna.context))[0]
     (fault,) = status["faults"]
     assert fault["member"] == scenario.author.member_id.hex()
-    assert f"declares {RECORDS + 1} records" in fault["why"]
+    assert f"declares {RECORDS + 1} records" in fault["reason"]
     assert peer.closed is None
 
 

@@ -10,12 +10,14 @@ import pytest
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import CartItem, ShoppingCart
 from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 SHIPPING_TERMS = {"fee_minor": 490, "free_from_minor": 2_000, "currency": "EUR", "days": [2, 3]}
@@ -122,7 +124,7 @@ def test_quote_matches_estimate(post: FakeTransport) -> None:
         way="Cargo bike",
         data={"fee_minor": 250, "currency": "EUR", "within_m": 5_000},
     )
-    net.run_operation("anna", inventory_operations.set_profile, profile={"name": "Anna", "place": LOCATION})
+    net.run_operation("anna", rpc(SetProfile), profile={"name": "Anna", "place": LOCATION})
     cart, where = make_cart(net, ("anna", "flour", 7), ("anna", "rolls", 5)), {"place": LOCATION}
     (part,) = estimate_cart(net, cart, where)
     share = SellerOrderDraft(net["anna"].member_id, (("flour", 7), ("rolls", 5)), None)

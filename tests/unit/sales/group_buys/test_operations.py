@@ -10,7 +10,7 @@ import pytest
 
 from coopnode.common.errors import InvalidInputError, NotFoundError
 from coopnode.governance.members.rpc_schemas import LeaveCoop
-from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.orders import operations as order_operations
 from tests.support.rpc import rpc
@@ -169,7 +169,7 @@ def test_invalid_group_buy_is_rejected(
 
 
 def test_organizer_needs_a_delivery_address(group_buy_env: GroupBuyEnvironment) -> None:
-    group_buy_env.do("bert", inventory_operations.set_profile, profile={"name": "bert"})
+    group_buy_env.do("bert", rpc(SetProfile), profile={"name": "bert"})
     with pytest.raises(InvalidInputError, match="Add a delivery address"):
         group_buy_env.open_group_buy()
 

@@ -11,9 +11,11 @@ import pytest
 from coopnode.common.errors import InvalidInputError, NodeError, NotFoundError
 from coopnode.core.publisher import PublisherPhase
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.invoices import operations as invoice_operations
 from coopnode.sales.orders import numbering
 from coopnode.sales.orders import operations as order_operations
+from tests.support.rpc import rpc
 from tests.unit.sales import order_environment
 from tests.unit.sales.invoices import en16931_rules
 from tests.unit.sales.order_environment import SALT, OrderEnvironment
@@ -160,7 +162,7 @@ def test_unsynced_node_assigns_no_numbers(order_env: OrderEnvironment, step: str
 
 
 def test_invalid_profile_does_not_consume_a_number(order_env: OrderEnvironment) -> None:
-    order_env.net.run_operation("anna", inventory_operations.set_profile, profile={"name": "Anna", "email": "-"})
+    order_env.net.run_operation("anna", rpc(SetProfile), profile={"name": "Anna", "email": "-"})
     update_settings(order_env, automatic=True)
     order = order_env.buy()
     order_env.send_event("anna", order, "parcel")

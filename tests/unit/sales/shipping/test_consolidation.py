@@ -10,6 +10,7 @@ import pytest
 
 from coopnode.catalog.queries import CatalogReader
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.cart import checkout, estimate
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.cart.models import CartItem, ShoppingCart
@@ -18,6 +19,7 @@ from coopnode.sales.shipping import consolidation, pickup_operations
 from coopnode.sales.shipping import operations as shipping_operations
 from coopnode.storage import Transaction
 from tests.support.members import InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 SHIPPING_TERMS = {"fee_minor": 590, "currency": "EUR"}
@@ -34,7 +36,7 @@ def post(tmp_path: Path) -> Iterator[FakeTransport]:
     transport.publish_contacts()
     for number, name in enumerate(("hub", "anna", "bert")):
         place = {"lat_e7": 520_000_000 + number * 40_000, "lon_e7": 130_000_000}
-        net.run_operation(name, inventory_operations.set_profile, profile={"name": name.capitalize(), "place": place})
+        net.run_operation(name, rpc(SetProfile), profile={"name": name.capitalize(), "place": place})
     for name in ("anna", "bert"):
         listing = {"title": f"Flour of {name}", "price_minor": 250, "currency": "EUR", "weight_g": 1_000}
         net.run_operation(name, inventory_operations.add_listing, sku="flour", listing=listing, quantity_milli=10_000)

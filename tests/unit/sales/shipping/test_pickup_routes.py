@@ -13,6 +13,7 @@ from coopnode.core import own_records
 from coopnode.core.context import NodeContext
 from coopnode.core.post_commit import PostCommit
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.messaging.mailbox import MessageBox
 from coopnode.protocol.catalog.records import POLICY
 from coopnode.sales.orders import buyer
@@ -23,6 +24,7 @@ from coopnode.sales.shipping.pickup_routes import PickupRouteTerms, PickupStop
 from coopnode.shopping.planner.distances import GeoPointE7, estimate_travel_matrix
 from coopnode.storage import Transaction
 from tests.support.members import HYPOTHESIS_SETTINGS, InMemoryCoop
+from tests.support.rpc import rpc
 from tests.unit.p2p.messaging.fake_transport import FakeTransport
 
 HUB_LOCATION = GeoPointE7(520_000_000, 130_000_000)
@@ -109,7 +111,7 @@ def test_route_is_ordered_after_all_sellers_accept(net: InMemoryCoop) -> None:
     post.publish_contacts()
     for name, place in (("anna", point_north(5)), ("bert", point_north(9)), ("hub", HUB_LOCATION)):
         fields = {"name": name, "place": {"lat_e7": place.lat_e7, "lon_e7": place.lon_e7}}
-        net.run_operation(name, inventory_operations.set_profile, profile=fields)
+        net.run_operation(name, rpc(SetProfile), profile=fields)
     for name in ("anna", "bert"):
         listing = {"title": f"Flour of {name}", "price_minor": 250, "currency": "EUR"}
         net.run_operation(name, inventory_operations.add_listing, sku="flour", listing=listing, quantity_milli=10_000)

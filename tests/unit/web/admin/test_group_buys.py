@@ -8,8 +8,10 @@ from pathlib import Path
 import pytest
 
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.sales.group_buys import operations as group_buy_operations
 from coopnode.sales.orders import operations as order_operations
+from tests.support.rpc import rpc
 from tests.unit.sales import group_buy_environment
 from tests.unit.web.admin.test_admin_pages import AdminSession, log_in_admin
 from tests.unit.web.harness import LocalCoop, MemberNode, RunningNode, running_node
@@ -26,9 +28,7 @@ def coop(tmp_path: Path) -> Iterator[LocalCoop]:
     anna, mill, corner = local_coop.create("Anna's Tools", "The Mill", "Corner Shop")
     mill.run_operation(inventory_operations.add_listing, sku="oil", listing=OIL, quantity_milli=9_000)
     for shop in (anna, corner):
-        shop.run_operation(
-            inventory_operations.set_profile, profile={"name": shop.core.config.name, "address": "Quay 1"}
-        )
+        shop.run_operation(rpc(SetProfile), profile={"name": shop.core.config.name, "address": "Quay 1"})
     local_coop.sync()
     corner.run_operation(
         group_buy_operations.open_group_buy,

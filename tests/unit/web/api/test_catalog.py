@@ -19,9 +19,10 @@ import coopnode
 from coopnode.catalog import queries as catalog_queries
 from coopnode.catalog.queries import LISTING_FIELDS, PROFILE_FIELDS
 from coopnode.common.config import NodeConfig
-from coopnode.core import rpc
+from coopnode.core import rpc as core_rpc
 from coopnode.governance import operations as governance_operations
 from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.p2p.connection import PeerConnection
 from coopnode.protocol.catalog import records
 from coopnode.protocol.catalog.head import StreamId
@@ -31,9 +32,11 @@ from coopnode.protocol.limits import MAX_QUANTITY_MILLI, STREAM_PUBLIC
 from coopnode.protocol.p2p.items import ItemKind
 from coopnode.web import app
 from coopnode.web.api import catalog, peer_bootstrap
-from coopnode.web.control_socket import ControlServer, list_connected_peers
+from coopnode.web.control_socket import ControlServer
 from coopnode.web.middleware import responses
+from coopnode.web.monitoring.peer_status import list_peers
 from coopnode.web.shutdown import ShutdownController
+from tests.support.rpc import rpc
 from tests.tools.reference_pages import render_http_api
 from tests.unit.web.harness import (
     LocalCoop,
@@ -269,9 +272,7 @@ async def test_every_record_field_is_exposed() -> None:
 
 
 async def test_member_list_and_detail(solo_node: RunningNode) -> None:
-    await solo_node.perform(
-        inventory_operations.set_profile, profile={"name": "Anna Ltd", "place": {"lat_e7": 1, "lon_e7": -2}}
-    )
+    await solo_node.perform(rpc(SetProfile), profile={"name": "Anna Ltd", "place": {"lat_e7": 1, "lon_e7": -2}})
     body = await solo_node.json("/api/v1/members")
     (member,) = body["members"]
     assert (body["coop"], body["total"]) == ("North", 1)
@@ -301,7 +302,7 @@ async def test_status_describes_node_without_host_details(solo_node: RunningNode
         "replica": "full",
         "searchable": True,
         "throttled": [],
-        "dropped": [],
+        "banned": [],
     }
     assert str(core.data_dir.path) not in json.dumps(status)
 
@@ -314,9 +315,9 @@ async def test_status_lists_blocked_peers_and_changes_etag(solo_node: RunningNod
     solo_node.node.peer_bans.ban_peer(cast(PeerConnection, connection), "it sent a head with a forged signature")
     after = await solo_node.get("/api/v1/status", headers=tag)
     assert after.status == 200
-    [dropped] = after.json()["dropped"]
-    assert (dropped["member"], dropped["why"]) == ("00" * 20, "it sent a head with a forged signature")
-    assert dropped["text"].endswith("is blocked for another 60 min: it sent a head with a forged signature.")
+    [banned] = after.json()["banned"]
+    assert (banned["member"], banned["reason"]) == ("00" * 20, "it sent a head with a forged signature")
+    assert banned["text"].endswith("is blocked for another 60 min: it sent a head with a forged signature.")
 
 
 async def test_routes_respond_without_a_coop(coop: LocalCoop) -> None:
@@ -331,7 +332,7 @@ async def test_routes_respond_without_a_coop(coop: LocalCoop) -> None:
             "not_kept": 0,
         }
         status = await node.json("/api/v1/status")
-        assert (status["coop"], status["coop_id"], status["page"], status["is_member"]) == (None, None, None, False)
+        assert (status["coop"], status["coop_id"], status["block"], status["is_member"]) == (None, None, None, False)
         assert_problem(await node.get("/api/v1/members"), 409, "no_coop")
         assert_problem(await node.get(f"/api/v1/members/{own_id(node)}"), 409, "no_coop")
         assert_problem(await node.get("/api/v1/proposals"), 409, "no_coop")
@@ -545,7 +546,7 @@ async def test_failed_peer_connection_closes_only_its_socket(
 
 
 def raised_problem_types() -> set[str]:
-    sources = (Path(str(module.__file__)) for module in (catalog, app, peer_bootstrap, rpc, responses))
+    sources = (Path(str(module.__file__)) for module in (catalog, app, peer_bootstrap, core_rpc, responses))
     return {kind for source in sources for kind in re.findall(r'\bcode="([a-z_]+)"', source.read_text("utf-8"))}
 
 
@@ -625,7 +626,7 @@ async def test_control_socket_serves_search(coop: LocalCoop) -> None:
         control = ControlServer(node.node, ShutdownController())
         body = msgspec.to_builtins(await control._dispatch("search", {"text": "saw"}))
         assert [item["sku"] for item in body["listings"]] == ["s"]
-        assert await list_connected_peers(node.node) == []
+        assert (await list_peers(node.node)).peers == []
 
 
 async def test_wait_until_times_out() -> None:

@@ -11,8 +11,9 @@ import pytest
 from coopnode.catalog.models import ProductGrouping, SearchSort
 from coopnode.catalog.product_schemas import OfferFilterRequest, ProductSearchRequest
 from coopnode.common.units import BaseUnit
-from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.web.services import remote_products
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 
 GTIN = "4006381333931"
@@ -25,7 +26,7 @@ async def node(tmp_path: Path) -> AsyncIterator[RunningNode]:
     anna, bert = coop.create("Anna", "Bert")
     price: dict[str, Any] = {"currency": "EUR", "gtin": GTIN, "category": ["Tools", "Hammers"]}
     bert.run_operation(
-        inventory_operations.set_profile,
+        rpc(SetProfile),
         profile={"name": "Bert", "place": {"lat_e7": 525_200_000, "lon_e7": 134_050_000}},
     )
     bert.publish_records([listing_record("b", "Claw hammer", price_minor=900, **price)])

@@ -115,12 +115,12 @@ async def test_metrics_reflect_node_state(node: RunningNode) -> None:
     metrics = await read_metrics(node)
     assert metrics["coopnode_listings"] == 3
     assert metrics["coopnode_members"] == 2
-    assert metrics["coopnode_index_age_seconds"] == 0
-    assert metrics["coopnode_letters_waiting"] == metrics["coopnode_orders_waiting"] == 0
-    assert metrics['coopnode_requests_total{kind="search",status="200"}'] == 1
-    assert metrics['coopnode_requests_total{kind="nothing",status="404"}'] == 1
-    assert metrics['coopnode_request_seconds_count{kind="search"}'] == 1
-    for name in ("coopnode_database_bytes", "coopnode_disk_free_bytes", "process_resident_memory_bytes"):
+    assert metrics["coopnode_search_index_lag_seconds"] == 0
+    assert metrics["coopnode_outbox_messages"] == metrics["coopnode_orders_awaiting_action"] == 0
+    assert metrics['coopnode_http_requests_total{kind="search",status="200"}'] == 1
+    assert metrics['coopnode_http_requests_total{kind="nothing",status="404"}'] == 1
+    assert metrics['coopnode_http_request_duration_seconds_count{kind="search"}'] == 1
+    for name in ("coopnode_database_size_bytes", "coopnode_disk_free_bytes", "process_resident_memory_bytes"):
         assert metrics[name] > 0
 
 
@@ -168,7 +168,7 @@ async def test_untrusted_proxy_is_detected() -> None:
 async def test_untrusted_proxy_is_reported_to_the_operator(node: RunningNode) -> None:
     traffic, probe = RequestMetrics(), ReadinessChecker(node.node)
     traffic.untrusted_proxy = "10.88.0.1"
-    (reason,) = (await MetricsCollector(node.node, traffic, probe).to_json())["reasons"]
+    (reason,) = await MetricsCollector(node.node, traffic, probe).list_warnings()
     assert "proxy at 10.88.0.1" in reason
     assert await probe.get_unready_reasons() == [], "the public readiness check does not mention it"
 
@@ -184,6 +184,6 @@ async def test_metrics_are_forbidden_to_other_clients(node: RunningNode) -> None
 
 async def test_event_loop_lag_is_measured(node: RunningNode, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("coopnode.web.monitoring.request_metrics.LAG_SAMPLE_INTERVAL_S", 0.001)
-    while not (await read_metrics(node))["coopnode_loop_delay_seconds_count"]:
+    while not (await read_metrics(node))["coopnode_event_loop_lag_seconds_count"]:
         pass  # each request yields to the event loop
-    assert (await read_metrics(node))["coopnode_loop_delay_seconds_sum"] >= 0
+    assert (await read_metrics(node))["coopnode_event_loop_lag_seconds_sum"] >= 0

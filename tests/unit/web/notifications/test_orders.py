@@ -21,6 +21,7 @@ from coopnode.common.config import NodeConfig
 from coopnode.common.errors import NodeError
 from coopnode.node.notifications import scheduler
 from coopnode.node.notifications.channels import SmtpServer
+from coopnode.node.rpc_schemas import ChannelTestResult
 from coopnode.sales.cart import checkout
 from coopnode.sales.cart.checkout import SellerOrderDraft
 from coopnode.sales.orders.buyer import PriceLimit
@@ -195,13 +196,13 @@ async def test_operator_can_send_test_notifications(
     configure(market, "anna", webhook_url=inbox.url, **mail_settings(smtp))
     async with serve_member(market.net) as node:
         assert await scheduler.send_test_notification(node.node) == [
-            {"way": "posted", "why": ""},
-            {"way": "mailed", "why": ""},
+            ChannelTestResult("webhook", error=""),
+            ChannelTestResult("email", error=""),
         ]
         configure(market, "anna", smtp_server="127.0.0.1:1")
         hook, mail = await scheduler.send_test_notification(node.node)
-    assert "status 500" in hook["why"]
-    assert "did not accept the email: SMTPConnectError" in mail["why"]
+    assert "status 500" in hook.error
+    assert "did not accept the email: SMTPConnectError" in mail.error
     subject = smtp.received[0]["Subject"].lstrip()  # the parser keeps the space of a fold right after the colon
     assert subject == "anna: this is a test. You will be notified of votes and orders this way."
 

@@ -12,9 +12,10 @@ from urllib.parse import urlsplit
 import pytest
 
 from coopnode.governance import operations as governance_operations
-from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.web.rendering import filters
 from coopnode.web.rendering.templates import DEFAULT_CSP
+from tests.support.rpc import rpc
 from tests.unit.web.harness import HttpResponse, LocalCoop, RunningNode, listing_record, running_node, stock_record
 
 MAX_HTML_BYTES = 60_000
@@ -183,7 +184,7 @@ async def test_member_content_is_escaped(coop: LocalCoop) -> None:
         ]
     )
     shop.run_operation(
-        inventory_operations.set_profile,
+        rpc(SetProfile),
         profile={"name": HOSTILE_TEXT, "text": HOSTILE_TEXT, "address": HOSTILE_TEXT, "url": 'http://x/"onclick="y'},
     )
     poll = shop.run_operation(

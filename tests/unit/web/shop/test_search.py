@@ -10,11 +10,12 @@ from typing import Any
 import pytest
 
 from coopnode.common.errors import InvalidInputError
-from coopnode.inventory import operations as inventory_operations
+from coopnode.node.rpc_schemas import SetProfile
 from coopnode.web.rendering import member_map as member_map_filters
 from coopnode.web.rendering.filters import get_gross_price_minor
 from coopnode.web.rendering.member_map import MapMarker
 from coopnode.web.shop.search_urls import SearchParams
+from tests.support.rpc import rpc
 from tests.unit.web.harness import LocalCoop, RunningNode, listing_record, running_node, stock_record, wait_until
 from tests.unit.web.shop.test_catalog import parse_page
 
@@ -27,14 +28,14 @@ async def shop(tmp_path: Path) -> AsyncIterator[RunningNode]:
     coop = LocalCoop(tmp_path)
     anna, bert = coop.create("Anna", "Bert")
     lamp: dict[str, Any] = {"gtin": "2050000000010", "currency": "EUR", "category": ["Lamps", "LED"]}
-    anna.run_operation(inventory_operations.set_profile, profile={"name": "Anna", "place": NORTH})
+    anna.run_operation(rpc(SetProfile), profile={"name": "Anna", "place": NORTH})
     anna.publish_records(
         [
             listing_record("a", "LED lamp", price_minor=578, **lamp),
             listing_record("c", "Candle", price_minor=90, currency="EUR"),
         ]
     )
-    bert.run_operation(inventory_operations.set_profile, profile={"name": "Bert", "place": SOUTH})
+    bert.run_operation(rpc(SetProfile), profile={"name": "Bert", "place": SOUTH})
     bert.publish_records(
         [
             listing_record("b", "LED lamp", price_minor=499, **lamp),

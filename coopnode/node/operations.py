@@ -1,0 +1,127 @@
+"""RPC operations on the node itself: status, publishing overrides, the member's profile and database snapshots."""
+
+from __future__ import annotations
+
+import msgspec
+
+from coopnode.catalog import publication_status
+from coopnode.catalog.queries import CatalogReader
+from coopnode.catalog.rpc_schemas import PublishResult
+from coopnode.catalog.schemas import CoverageSchema, MemberSchema
+from coopnode.common.i18n import _
+from coopnode.core import own_records
+from coopnode.core.context import NodeContext
+from coopnode.core.post_commit import PostCommit
+from coopnode.core.rpc import mutation, query
+from coopnode.governance.alerts import get_alerts, get_term_end_warning
+from coopnode.governance.views import GovernanceView
+from coopnode.node.rpc_schemas import (
+    BackupSource,
+    ForcePublish,
+    GetStatus,
+    NodeStatus,
+    PublishedVersion,
+    SetProfile,
+    SnapshotDatabase,
+    StatusAlert,
+    TakeOverPublishing,
+)
+from coopnode.protocol.catalog.records import PROFILE, PROFILE_KEY
+from coopnode.protocol.governance.state import DORMANT
+from coopnode.shopping import opening_hours
+from coopnode.storage import Transaction, snapshot
+
+
+def get_status(tx: Transaction, context: NodeContext, request: GetStatus) -> NodeStatus:
+    """Return the status that the database holds. A running node adds `runtime`."""
+    membership = context.membership
+    catalog = CatalogReader(tx, context)
+    members = msgspec.convert(catalog.list_members(), list[MemberSchema])
+    head = context.publisher.get_own_head(tx)
+    entry = None if membership is None else membership.roster.members.get(context.member_id)
+    polls = [] if membership is None else GovernanceView(tx, context, catalog).list_awaiting_ballot()
+    version = None if head is None else PublishedVersion(head.version.epoch, head.version.rev, head.record_count)
+    return NodeStatus(
+        publication=publication_status.get_publication_status(tx, context),
+        name=context.config.name,
+        member=context.member_id.hex(),
+        data_dir=str(context.data_dir.path),
+        coop=None if membership is None else membership.roster.name,
+        coop_id=None if membership is None else membership.coop_id.hex(),
+        is_member=context.is_member,
+        membership_status=None if entry is None else entry.status,
+        block=None if membership is None else membership.roster.slot,
+        polls_awaiting_ballot=len(polls),
+        members=members,
+        coverage=None if membership is None else msgspec.convert(catalog.get_coverage(), CoverageSchema),
+        replication=publication_status.get_replication_status(context, members),
+        published_version=version,
+        frontier=tx.gossip_items.get_frontier().hex(),
+        deferred_items=context.ingest.deferred_count,
+        rejected_items=tx.meta.get_rejection_counts(),
+        equivocations=len(tx.gossip_items.list_evidence()),
+        alerts=[StatusAlert(alert["text"], alert["proposal"]) for alert in get_alerts(tx, context)],
+        warnings=[
+            *publication_status.list_quota_warnings(context, head),
+            *publication_status.list_feed_warnings(tx),
+            *_list_membership_warnings(context),
+        ],
+        faults=publication_status.list_author_faults(tx, catalog),
+    )
+
+
+def _list_membership_warnings(context: NodeContext) -> list[str]:
+    """Return warnings about dormancy and the end of the tellers' term of office."""
+    if context.membership is None:
+        return []
+    state, warnings = context.membership.roster, []
+    entry = state.members.get(context.member_id)
+    if context.is_member and entry is not None and entry.status == DORMANT:
+        warnings.append(
+            _("Your membership is dormant, so you cannot vote. Run `coopnode coop reactivate` to reactivate it.")
+        )
+    if term_warning := get_term_end_warning(state, context.env.now_ms()):
+        warnings.append(term_warning)
+    return warnings
+
+
+def force_publish(tx: Transaction, context: NodeContext, request: ForcePublish) -> tuple[PublishResult, PostCommit]:
+    """Publish even though too few members have responded."""
+    context.publisher.force_ready(tx, context.require_membership())
+    post_commit = context.process_pending(tx)
+    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
+
+
+def take_over_publishing(
+    tx: Transaction, context: NodeContext, request: TakeOverPublishing
+) -> tuple[PublishResult, PostCommit]:
+    """Make this node the member's active publisher."""
+    context.publisher.take_over(tx, context.require_membership())
+    post_commit = context.process_pending(tx)
+    post_commit.heads.extend(context.publisher.recovery_targets.values())
+    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
+
+
+def set_profile(tx: Transaction, context: NodeContext, request: SetProfile) -> tuple[PublishResult, PostCommit]:
+    """Publish the member's profile. Raises InvalidInputError."""
+    record = msgspec.to_builtins(request.profile)
+    if request.profile.opening_hours is not None:
+        record["opening_hours"] = opening_hours.parse_opening_hours(request.profile.opening_hours)
+    post_commit = own_records.publish_records(tx, context, [(PROFILE, PROFILE_KEY, record)])
+    return PublishResult(publication_status.get_publication_status(tx, context)), post_commit
+
+
+def snapshot_database(tx: Transaction, context: NodeContext, request: SnapshotDatabase) -> BackupSource:
+    """Write a snapshot for a backup. Its path is fixed, so that callers cannot overwrite other files."""
+    snapshot.create_snapshot(tx, context.data_dir.database_copy)
+    coop = "" if context.membership is None else context.membership.roster.name
+    return BackupSource(context.config.name, context.member_id.hex(), coop)
+
+
+OPERATIONS = (
+    query(GetStatus, get_status),
+    mutation(ForcePublish, force_publish),
+    mutation(TakeOverPublishing, take_over_publishing),
+    mutation(SetProfile, set_profile),
+    query(SnapshotDatabase, snapshot_database),
+)

@@ -1,0 +1,313 @@
+"""Requests and results of the RPC operations that inspect and control a node."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from msgspec import Struct
+
+from coopnode.catalog.rpc_schemas import AuthorFault, PublishResult, ReplicationStatus
+from coopnode.catalog.schemas import (
+    BannedPeerSchema,
+    CoordinatesSchema,
+    CoverageSchema,
+    MemberSchema,
+    ThrottledMemberSchema,
+)
+from coopnode.common.rpc import RpcRequest
+from coopnode.node.metric_schemas import NodeMetrics
+
+# Sync
+
+
+class StreamTransfer(Struct):
+    """Download progress of one member's catalog stream."""
+
+    member: str
+    name: str
+    stream: int
+    records: int
+    synced_records: int
+    missing_records: int
+    bytes_in: int
+    peers: int
+    records_per_second: int
+    remaining_s: int | None
+    is_active: bool
+    """False while the download waits for a slot or a peer."""
+
+
+class TransferTotals(Struct):
+    """Download progress summed over all streams."""
+
+    streams: int
+    active_streams: int
+    records: int
+    missing_records: int
+    bytes_in: int
+    records_per_second: int
+    remaining_s: int | None
+
+
+class TransferReport(Struct):
+    """The catalog downloads that are running or queued."""
+
+    streams: list[StreamTransfer]
+    totals: TransferTotals
+
+
+class StartSyncResult(Struct):
+    """How many peers a sync was started with."""
+
+    peers_contacted: int
+    other_members: int
+
+
+class StartSync(RpcRequest[StartSyncResult], tag="sync.start"):
+    """Start syncing with all connected peers."""
+
+
+class SyncReport(Struct):
+    """Progress of the sync that was started last."""
+
+    peers_contacted: int
+    peers_synced: int
+    peers_failed: int
+    records_in: int
+    bytes_in: int
+    transfers: TransferReport
+    unavailable_catalogs: list[str]
+    """Names of the members whose latest catalog no connected peer can provide."""
+    is_catch_up_finished: bool
+    """Whether every contacted peer has responded or failed."""
+    is_in_sync: bool
+
+
+class GetSyncReport(RpcRequest[SyncReport], tag="sync.show"):
+    """Return the progress of the sync that was started last."""
+
+
+# Peers
+
+
+class PeerRestrictions(Struct):
+    """The members that this node currently throttles or bans."""
+
+    throttled: list[ThrottledMemberSchema]
+    banned: list[BannedPeerSchema]
+
+
+class ConnectedPeer(Struct):
+    """An open connection to another member's node."""
+
+    member: str
+    name: str
+    url: str | None
+    replica: str
+    connected_at_ms: int
+    bytes_in: int
+    bytes_out: int
+    queued_items: int
+
+
+class KnownPeerAddress(Struct):
+    """An address at which a peer may be reachable."""
+
+    url: str
+    member: str | None
+    source: str
+
+
+class PeerList(Struct):
+    """The connected peers and all known addresses."""
+
+    peers: list[ConnectedPeer]
+    addresses: list[KnownPeerAddress]
+    restrictions: PeerRestrictions
+
+
+class ListPeers(RpcRequest[PeerList], tag="peers"):
+    """List the connected peers."""
+
+
+# Status
+
+
+class PublishedVersion(Struct):
+    """The version and size of the catalog that this member published last."""
+
+    epoch: int
+    rev: int
+    records: int
+
+
+class StatusAlert(Struct):
+    """An urgent problem, with the ID of the related proposal if there is one."""
+
+    text: str
+    proposal: str | None
+
+
+class RuntimeStatus(Struct):
+    """The part of the status that only a running node has."""
+
+    url: str
+    is_searchable: bool
+    """Whether the search index is up to date."""
+    warnings: list[str]
+    transfers: TransferReport
+    forwarded_queries: dict[str, int]
+    """Counts of the queries forwarded to other nodes, by outcome."""
+    restrictions: PeerRestrictions
+    metrics: NodeMetrics
+
+
+class NodeStatus(PublishResult):
+    """Everything that `coopnode status` shows."""
+
+    name: str
+    member: str
+    data_dir: str
+    coop: str | None
+    coop_id: str | None
+    is_member: bool
+    membership_status: str | None
+    block: int | None
+    """Slot of the latest finalized block."""
+    polls_awaiting_ballot: int
+    members: list[MemberSchema]
+    coverage: CoverageSchema | None
+    replication: ReplicationStatus
+    published_version: PublishedVersion | None
+    frontier: str
+    """A hash of all signed items, equal on two nodes that are in sync."""
+    deferred_items: int
+    rejected_items: dict[str, int]
+    """Counts by rejection reason."""
+    equivocations: int
+    """Number of stored proofs that a member signed two conflicting items."""
+    alerts: list[StatusAlert]
+    warnings: list[str]
+    faults: list[AuthorFault]
+    runtime: RuntimeStatus | None = None
+    """None if the node is not running."""
+
+
+class GetStatus(RpcRequest[NodeStatus], tag="status"):
+    """Return the node's status."""
+
+
+# Publishing
+
+
+class ForcePublish(RpcRequest[PublishResult], tag="publish"):
+    """Publish pending changes even though too few members have responded."""
+
+
+class TakeOverPublishing(RpcRequest[PublishResult], tag="takeover"):
+    """Make this node the member's active publisher."""
+
+
+class ProfileInput(Struct, forbid_unknown_fields=True, omit_defaults=True):
+    """A member's public profile. Fields that are None are not published."""
+
+    name: str | None = None
+    text: str | None = None
+    address: str | None = None
+    country: str | None = None
+    phone: str | None = None
+    email: str | None = None
+    url: str | None = None
+    languages: list[str] | None = None
+    opening_hours: str | None = None
+    place: CoordinatesSchema | None = None
+
+
+class SetProfile(RpcRequest[PublishResult], tag="profile.set"):
+    """Publish the member's profile, replacing the previous one."""
+
+    profile: ProfileInput
+
+
+# Administration
+
+
+class LoginLink(Struct):
+    """A one-time admin login link, under the node's local URL and then its public one."""
+
+    urls: list[str]
+    expires_in_minutes: int
+
+
+class CreateLoginLink(RpcRequest[LoginLink], tag="login"):
+    """Create an admin login link."""
+
+
+class ChannelTestResult(Struct):
+    """The outcome of a test notification on one channel."""
+
+    channel: str
+    error: str
+    """Empty if the notification was sent."""
+
+
+class NotificationTestReport(Struct):
+    """The outcome of a test notification on every configured channel."""
+
+    channels: list[ChannelTestResult]
+
+
+class SendTestNotification(RpcRequest[NotificationTestReport], tag="notify"):
+    """Send the operator a test notification."""
+
+
+class BackupSource(Struct):
+    """The member and co-op that a backup belongs to."""
+
+    name: str
+    member: str
+    coop: str
+
+
+class SnapshotDatabase(RpcRequest[BackupSource], tag="backup.snapshot"):
+    """Copy the database to a fixed path in the data directory."""
+
+    is_long_running: ClassVar[bool] = True
+
+
+class Acknowledgment(Struct):
+    """The empty result of a request that the node has accepted."""
+
+
+class StopNode(RpcRequest[Acknowledgment], tag="stop"):
+    """Ask the node to shut down."""
+
+
+class RestartNode(RpcRequest[Acknowledgment], tag="restart"):
+    """Ask the node to restart without closing its port."""
+
+
+# Hosting
+
+
+class TenantInvitation(Struct):
+    """An invitation for a new tenant."""
+
+    invitation: str
+
+
+class InviteTenant(RpcRequest[TenantInvitation], tag="host.invite"):
+    """Create an invitation whose endpoints still work after the tenant moves elsewhere."""
+
+
+class StartTenant(RpcRequest[Acknowledgment], tag="host.start"):
+    """Start a tenant's node if it is allowed to run here."""
+
+    name: str
+    passphrase: str | None = None
+
+
+class StopTenant(RpcRequest[Acknowledgment], tag="host.stop"):
+    """Stop a tenant's node."""
+
+    name: str
